@@ -23,7 +23,7 @@ from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 from textual.theme import Theme
 
-from ko_tui.config import Settings, Warn, load, resolve_theme
+from ko_tui.config import THEME_ALIASES, Settings, Warn, load, resolve_theme
 from ko_tui.errors import ConflictingOptionsError, KoError, UsageError
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.frame.app.login import run_suspended
@@ -125,7 +125,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
 
     def choose_theme(self, name: str) -> bool:
         """Set a theme, and return whether it exists."""
-        name = resolve_theme(name) if name in ("ansi", "auto") else name
+        name = resolve_theme(name) if name in ("ansi", "auto") else THEME_ALIASES.get(name, name)
         if name not in self.available_themes:
             return False
         self.theme = name

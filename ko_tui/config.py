@@ -16,6 +16,7 @@ from ko_tui.util.input_limits import InputError
 from ko_tui.util.input_text import read_settings
 
 ANSI = "ansi-dark"
+THEME_ALIASES = {"light": "ko-day", "day": "ko-day", "dark": "ko-night", "night": "ko-night"}
 FEW_COLOURS = frozenset(
     {"linux", "vt100", "vt102", "vt220", "ansi", "dumb", "xterm", "screen", "rxvt", "cygwin"}
 )
@@ -200,6 +201,7 @@ def _toml_string(value: str) -> str:
 def resolve_theme(setting: str, environment: Mapping[str, str] | None = None) -> str:
     """Return the name of the theme: ``auto`` is ansi where colours are few or NO_COLOR is set, else ko-night."""
     env = os.environ if environment is None else environment
+    setting = THEME_ALIASES.get(setting, setting)
     if setting in ("ansi", "ansi-dark"):
         return ANSI
     if env.get("NO_COLOR"):

@@ -156,12 +156,12 @@ def _can_break_between(before: str, token: str) -> bool:
     return _is_chinese(before[-1]) or before[-1] in _CLOSING or _is_chinese(token.lstrip(_OPENING)[:1])
 
 
-def packed(parts: Iterable[Line], width: int) -> list[Line]:
+def packed(parts: Iterable[Line], width: int, gap: str = "  ") -> list[Line]:
     """Return parts side by side, in as few rows as possible. Only one that is wider than a row is wrapped."""
     rows: list[Line] = []
     for part in parts:
-        if rows and cell_len(plain([*rows[-1], *part])) + 2 <= width:
-            rows[-1] = [*rows[-1], ("  ", ""), *part]
+        if rows and cell_len(plain([*rows[-1], *part])) + len(gap) <= width:
+            rows[-1] = [*rows[-1], (gap, ""), *part]
         else:
             rows += fold(part, width)
     return rows

@@ -17,3 +17,8 @@ def most_similar(word: str, candidates: Iterable[str], cutoff: float = 0.65) -> 
 def did_you_mean(suggestion: str) -> str:
     """Return a suggestion as a question; "" for none."""
     return suggestion and tr("Did you mean {near}?", near=suggestion)
+
+
+def correction(word: str, candidates: Iterable[str], otherwise: str) -> str:
+    """Return the question for the most similar candidate; ``otherwise`` if none is similar."""
+    return did_you_mean(most_similar(word, candidates)) or otherwise

@@ -40,7 +40,9 @@ class PathStrip(SizedText):
     def _strip_lines(self, size: Size) -> Sequence[Line]:
         view = self._view
         if self._boxes:
-            self._drawn = draw_strip(self._boxes, None if view.is_on_verdict else view.current_row, size.width)
+            self._drawn = draw_strip(
+                self._boxes, None if view.is_on_verdict else view.current_row, size.width
+            )
         return self._drawn.lines
 
     def on_click(self, event: events.Click) -> None:

@@ -20,6 +20,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut, plain, sized_line
 from ko_tui.render.trace.fork import fork_line
 from ko_tui.render.trace.rail import UNCUT, is_effect_cut, table_name
+from ko_tui.render.trace.step_page import step_heading
 from ko_tui.render.trace.watches import Watch
 from ko_tui.render.trace.whole_path import path_line
 from ko_tui.texts.i18n import tr
@@ -41,6 +42,7 @@ class RailView(LineView, inherit_bindings=False):
 
     The lines of a card follow the row under the cursor. They are not rows: the cursor and searches skip them.
     Above the first row, the cursor ``is_on_verdict``, which the screen shows.
+    While it ``is_stepping``, nothing is folded, and the cursor rests only on stages.
     """
 
     commands: ClassVar[tuple[Command, ...]] = _KEYS
@@ -50,17 +52,27 @@ class RailView(LineView, inherit_bindings=False):
         """The rows were fitted to a new size, so other stages may be folded now."""
 
     def __init__(
-        self, rail: WholePath, step_in_card: Callable[[int], bool], *, id: str | None = None
+        self,
+        rail: WholePath,
+        step_in_card: Callable[[int], bool],
+        scroll_card: Callable[[int], bool],
+        *,
+        id: str | None = None,
     ) -> None:
-        """``step_in_card`` gets each step of the cursor first, and returns whether it has taken it."""
+        """``step_in_card`` gets each step of the cursor first, and returns whether it has taken it.
+
+        ``scroll_card`` does the same for a page up or down in step mode.
+        """
         super().__init__(id=id)
         self.rail = rail
         self.rows: list[RailRow] = []
         self.followed: Watch | None = None
         self.is_unfolded = False
+        self.is_stepping = False
         self.is_on_verdict = False
         self.keys: Mapping[str, str] = {}  # of the screen's shortcuts, by their ids
         self._step_in_card = step_in_card
+        self._scroll_card = scroll_card
         self._card: Sequence[Line] = ()
         self._fork: dict[int, StagePair] = {}  # from the previous trace, by the stage that its row precedes
         self._first = -1  # the stage that the cursor started on
@@ -91,7 +103,8 @@ class RailView(LineView, inherit_bindings=False):
     def extend(self, rail: WholePath, row: RailRow | None = None) -> None:
         """Show the same stages with other rows. The cursor goes to ``row``, to a new place of loss, or else stays."""
         deciding = rail.deciding_row()
-        row = row or (self.current_row if deciding == self.rail.deciding_row() else deciding)
+        stays = self.is_stepping or deciding == self.rail.deciding_row()
+        row = row or (self.current_row if stays else deciding)
         self.rail = rail
         self._refit(row)
 
@@ -108,7 +121,7 @@ class RailView(LineView, inherit_bindings=False):
         rows = len(card) + awaited
         if self._card_rows is not None:
             rows = min(rows, self._card_rows)
-        if self.opens_rows and self.size and rows != self._card_rows:
+        if self.opens_rows and self.size and rows != self._card_rows and not self.is_stepping:
             self._card_rows = rows
             self._refit(self.current_row)
         if card or self._card:
@@ -161,9 +174,12 @@ class RailView(LineView, inherit_bindings=False):
     def line_below_cursor(self) -> int:
         return self.content_region.y - 1 if self.is_on_verdict else super().line_below_cursor()
 
+    def selectable(self, index: int) -> bool:
+        return not self.is_stepping or self.rows[index].kind == "stage"
+
     def move_to(self, index: int, *, step: int = 1) -> None:
         """Move to a row. Before the first one is the verdict."""
-        if self.is_on_verdict != (index < 0):
+        if self.is_on_verdict != (index < 0) and not self.is_stepping:
             self.is_on_verdict = index < 0
             self.refresh_lines(self.cursor)
             self.post_message(self.Moved(self, self.cursor))
@@ -174,6 +190,8 @@ class RailView(LineView, inherit_bindings=False):
         width = self.scrollable_content_region.width
         if row.kind == "fork":
             return fork_line(self._fork[row.stage], self.keys.get("fork", ""), width)
+        if self.is_stepping and index == self.cursor:
+            return step_heading(self.rail, row.stage, width)
         if self.followed and row.kind == "stage" and (use := self.followed.uses.get(row.stage)):
             return self._line_with_use(row, use, width)
         if (
@@ -210,7 +228,12 @@ class RailView(LineView, inherit_bindings=False):
         )
 
     def _set_height(self, height: int) -> None:
-        super()._set_height(height + len(self._card))
+        super()._set_height(height + (self.page if self._keeps_cursor_on_top else len(self._card)))
+
+    @property
+    def _keeps_cursor_on_top(self) -> bool:
+        """Whether the page of each stage begins on the same line."""
+        return self.is_stepping and self.opens_rows
 
     def plain(self, index: int) -> str:
         """Return a row in full, with the title of its table, for searching."""
@@ -239,6 +262,9 @@ class RailView(LineView, inherit_bindings=False):
         """Scroll to the cursor and its card; on the first and last stage, also to the sender and the receiver."""
         if not self.size.height:
             return
+        if self._keeps_cursor_on_top:
+            self.scroll_to(y=self.cursor, animate=False, force=True)
+            return
         room = max(1, self.page - len(self._card))
         top = round(self.scroll_y)
         stages = [index for index, row in enumerate(self.rows) if row.kind == "stage" or row.step]
@@ -254,8 +280,16 @@ class RailView(LineView, inherit_bindings=False):
         if not self._step_in_card(step):
             self.move_to((-1 if self.is_on_verdict else self.cursor) + step, step=step)
 
+    def action_page(self, pages: float) -> None:
+        """In step mode, scroll the page of the stage. At its end, go to the next stage."""
+        step = 1 if pages > 0 else -1
+        if not self.is_stepping:
+            super().action_page(pages)
+        elif not self._scroll_card(step):
+            self.action_step(step)
+
     def action_edge(self, step: int) -> None:
-        self.move_to(len(self.rows) - 1 if step > 0 else -1)
+        self.move_to(len(self.rows) - 1 if step > 0 else -1, step=-step)
 
     def action_match(self, step: int) -> None:
         """Go to the next or the previous stage that uses the followed register; without one, to the next match."""
@@ -310,7 +344,7 @@ class RailView(LineView, inherit_bindings=False):
             )
         ]
         rows = list(enumerate(self.rows))
-        same = (index for index, row in rows if _is_same_row(row, wanted))
+        same = (index for index, row in rows if _is_same_row(row, wanted) and self.selectable(index))
         stages = [(index, row) for index, row in rows if row.kind == "stage"] or rows
         later = (index for index, row in stages if row.stage >= wanted.stage)
         self.lines_changed(cursor=next(chain(same, later), stages[-1][0] if stages else 0))
@@ -318,7 +352,7 @@ class RailView(LineView, inherit_bindings=False):
 
     def _fitting_rows(self, needed: set[int], wanted: RailRow) -> list[RailRow]:
         """Return all rows, or else the ``needed`` stages and the ``wanted`` one, and the weightiest that fit."""
-        if self.is_unfolded or self.filter.text:
+        if self.is_unfolded or self.is_stepping or self.filter.text:
             return self.rail.rows(Weight.IDLE, is_unfolded=True)
         room = self.page - len(self._fork) - (self._card_rows or 0) * self.opens_rows
         return fitting_rows(self.rail, room, {*needed, *([wanted.stage] if wanted.kind == "stage" else ())})

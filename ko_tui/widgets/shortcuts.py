@@ -46,6 +46,7 @@ class Shortcut(Enum):
 
     OPEN = "enter", N_("Open")
     SORT = "S", N_("Sort by the next column")
+    PREVIOUS_NAME = "shift+tab", N_("Previous name in a flow")
     PREVIOUS_ENDPOINT = "left_square_bracket", N_("Previous endpoint of the Service")
 
     TRACE = "t", N_("Trace from here"), N_("trace")
@@ -65,7 +66,7 @@ class Shortcut(Enum):
     ALL_FIELDS = "alt+a", N_("Show or hide all fields"), N_("all fields")
     SWAP = "b,ctrl+t", N_("Swap the source and the destination"), N_("swap")  # a field takes b as text
     FORK = "equals_sign", N_("Compare two traces"), N_("compare")
-    PANE = "tab", N_("Next pane"), N_("next pane")
+    PANE = "tab", N_("Next pane, or next name in a flow"), N_("next pane")
     COMMAND = "colon", N_("Type a command"), N_(":command")
     HELP = "question_mark", N_("List all actions"), N_("help")
 

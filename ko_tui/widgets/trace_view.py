@@ -8,10 +8,15 @@ from typing import TYPE_CHECKING
 from textual.app import ComposeResult
 from textual.geometry import Size
 
+from ko_tui.backend.paths.debugger.flow_facts import FlowFacts
+from ko_tui.ovn.explain.flow_names import value_name
 from ko_tui.render.folding import fold, folded
-from ko_tui.render.lines import Line, plain, text_lines
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import BLANK, Line, plain, text_lines
+from ko_tui.render.trace.flow_code import set_matches
 from ko_tui.render.trace.head import verdict_facts
 from ko_tui.render.trace.landmarks import landmark_facts
+from ko_tui.render.trace.name_card import StageName
 from ko_tui.render.trace.packet import layer_lines, state_lines
 from ko_tui.render.trace.rail import CARD_INDENT, indented, is_effect_cut
 from ko_tui.render.trace.stage_card import (
@@ -24,15 +29,18 @@ from ko_tui.render.trace.stage_card import (
     stage_entries,
     stage_title,
 )
+from ko_tui.render.trace.step_page import step_page, step_title
 from ko_tui.render.trace.whole_path import path_title, row_card
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.panel import Group, Panel
 from ko_tui.widgets.path_strip import PathStrip
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.sized_text import SizedText
+from ko_tui.widgets.step_cursor import StepCursor
 
 if TYPE_CHECKING:
     from ko_tui.backend.paths.connection.rows import WholePath
+    from ko_tui.ovn.explain.trace.rail import RailRow
     from ko_tui.render.trace.rivals import ShownRivals
 
 RIVAL_ROWS = 5  # of a card
@@ -44,9 +52,11 @@ class TraceView(Group):
 
     def __init__(self, rail: WholePath) -> None:
         super().__init__(classes="panes")
-        self.rail_view = RailView(rail, self._step_rival, id="stages")
+        self.rail_view = RailView(rail, self._step_rival, self._scroll_page, id="stages")
         self.rivals: ShownRivals | None = None
         self.awaits_rivals = False
+        self.flow_facts = FlowFacts.without_flows(rail)
+        self._step_cursor = StepCursor()
         self.strip = PathStrip(self.rail_view)
         self._card = SizedText(self._card_lines, id="card")
         self._state = SizedText(self._state_lines, id="state")
@@ -58,11 +68,28 @@ class TraceView(Group):
         yield self._path_panel
         yield Group(self._card_panel, self._state_panel, id="stage-details")
 
+    @property
+    def step_cursor(self) -> StepCursor:
+        """The position within the page of the selected stage."""
+        if self._step_cursor.stage != self.rail_view.current_number:
+            self._step_cursor = StepCursor(self.rail_view.current_number)
+        return self._step_cursor
+
+    def set_stepping(self, row: RailRow, *, is_stepping: bool) -> None:
+        """Start or end step mode, with the cursor on a row."""
+        self.rail_view.is_stepping = is_stepping
+        self._step_cursor = StepCursor()
+        self.rail_view.select(row)
+
     def show_stage(self) -> None:
         """Show the row under the cursor."""
         view = self.rail_view
-        self._path_panel.set_titles(path_title(view.rail, view.rows))
         self.strip.follow_cursor()
+        if view.is_stepping and view.opens_rows:
+            self._path_panel.set_titles(step_title(view.rail, view.current_number))
+            view.show_card(self._page_below_row() if view.size else ())
+            return
+        self._path_panel.set_titles(path_title(view.rail, view.rows))
         if view.opens_rows:
             size = Size(view.size.width - CARD_INDENT - 1, view.page - 1)
             view.show_card(
@@ -73,10 +100,35 @@ class TraceView(Group):
             )
             return
         view.show_card(())
-        self._state_panel.display = self.size.height >= STATE_FROM
+        self._state_panel.display = self.size.height >= STATE_FROM and not view.is_stepping
         self._card.redraw()
         self._state.redraw()
-        self._card_panel.set_titles(self.title())
+        self._card_panel.set_titles(
+            step_title(view.rail, view.current_number) if view.is_stepping else self.title()
+        )
+
+    def _page_below_row(self) -> list[Line]:
+        """Return the page of the selected stage. A line separates it from the rows that follow, if two of them fit."""
+        view = self.rail_view
+        width = view.size.width - 1
+        height = view.page - 1
+        rows = self._page_lines(Size(width, height))
+        if len(rows) + 2 < height:
+            return [*rows, [(glyphs().line * width, "dim")]]
+        return [*rows, *[BLANK] * (height - len(rows))]
+
+    def _page_lines(self, size: Size) -> list[Line]:
+        view = self.rail_view
+        cursor = self.step_cursor
+        page = step_page(view.rail, view.current_number, self.flow_facts, size, cursor.name)
+        return cursor.window(page, size.height, view.keys.get("page-down", ""))
+
+    def _scroll_page(self, step: int) -> bool:
+        """Scroll the page of the selected stage. Return False at its end."""
+        is_moved = self.step_cursor.scroll(step)
+        if is_moved:
+            self.show_stage()
+        return is_moved
 
     def title(self) -> str:
         """Return the name of the selected row."""
@@ -95,12 +147,14 @@ class TraceView(Group):
         stage = view.selected_stage
         if stage is None:
             return self._other_lines(width) if view.opens_rows else ()
-        table, flow, _, writes, notes = stage_entries(view.rail.stages, view.current_number)
+        stages = view.rail.stages
+        table, flow, _, writes, notes = stage_entries(stages, view.current_number)
         headers = CardEntry(tr("Headers"), layer_lines(stage))
+        sets = CardEntry(tr("In a set"), list(set_matches(stages, view.current_number, self.flow_facts)))
         if not view.opens_rows:
-            return joined_rows([*notes, *(() if self._state_panel.display else (headers,))], width)
+            return joined_rows([sets, *notes, *(() if self._state_panel.display else (headers,))], width)
         effect = CardEntry(tr("Effect"), text_lines(stage.effect.text))
-        return joined_rows([table, effect, *flow, *writes, headers, *notes], width)
+        return joined_rows([table, effect, flow[0], sets, *flow[1:], *writes, headers, *notes], width)
 
     def _other_lines(self, width: int) -> Sequence[Line]:
         """Return the facts of the verdict, or of a row that is not a stage."""
@@ -127,6 +181,8 @@ class TraceView(Group):
         view = self.rail_view
         if view.current is None:
             return []
+        if view.is_stepping:
+            return self._page_lines(size)
         if view.current_step:
             return self._step_lines(size)
         if view.selected_stage is None:
@@ -155,18 +211,28 @@ class TraceView(Group):
         watched = view.followed.name if view.followed else ""
         is_cut = is_effect_cut(stage, view.line(view.cursor))
         effect = CardEntry(tr("Effect"), text_lines(stage.effect.text) if is_cut else ())
+        readers = self._readers(watched)
         if view.opens_rows:
             rows = [row for line in effect.items for row in fold(line, width)]
-            return squeezed(
-                [rows, brief_card(view.rail.stages, view.current_number, watched, width)], width, height
-            )
+            card = brief_card(view.rail.stages, view.current_number, watched, width)
+            return squeezed([rows, card, joined_rows(readers, width)], width, height)
         table, flow, reads, writes, notes = stage_entries(view.rail.stages, view.current_number, watched)
         return fitted_card(
-            [effect, table, *writes, reads, flow[0]],
+            [effect, table, *writes, *readers, reads, flow[0]],
             [*flow[1:], *(() if self.rivals else applicable_notes(stage, notes))],
             width,
             height,
         )
+
+    def _readers(self, watched: str) -> list[CardEntry]:
+        """Return who reads the followed register, if the selected stage sets it and no marked row shows that."""
+        view = self.rail_view
+        if not watched:
+            return []
+        used = StageName(value_name(watched), view.rail.stages, view.current_number, self.flow_facts)
+        write = used.write
+        is_marked = write is not None and view.followed is not None and write.reader in view.followed.uses
+        return [used.readers(write, with_others=True)] if write and not is_marked else []
 
     def _state_lines(self, size: Size) -> Sequence[Line]:
         view = self.rail_view

@@ -410,6 +410,15 @@ class FlowIndex:
                     stage.add_matches(self._of_group(group, (pipeline, table)))
         return stage
 
+    def flows_of(self, datapath: Datapath) -> dict[StageKey, list[str]]:
+        """Return the UUIDs of the flows of a datapath, by table, without loading any table."""
+        tables: dict[StageKey, list[str]] = {}
+        for owner in (datapath.uuid, *self._groups.get(datapath.uuid, ())):
+            for key, uuids in self.flows_by_owner.get(owner, {}).items():
+                if uuids:
+                    tables.setdefault(key, []).extend(uuids)
+        return tables
+
     def _of_group(self, group: str, key: StageKey) -> _Matches:
         """Return the matches of a datapath group in one table. They are decoded once for all its datapaths."""
         if (group, key) not in self._of_groups:

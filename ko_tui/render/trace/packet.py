@@ -95,7 +95,7 @@ def _layer_line(stage: ExplainedStage, layer: str) -> Line:
     pieces: list[Piece] = [(padded(layer, 6), "name")]
     for name in sorted(_fields_of(stage, layer), key=lambda name: (not name.endswith("src"), name)):
         pieces += [(f"{one_line(name[len(layer) + 1 :])} ", "dim"), _field(stage, name), ("  ", "")]
-    return pieces
+    return pieces[:-1]
 
 
 def _value(register: RegisterValue) -> str:

@@ -9,12 +9,12 @@ from rich.cells import cell_len
 
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.traffic import nodes_read_text, rate_text
-from ko_tui.render.folding import fold
+from ko_tui.render.folding import packed
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Tone, padded, plain, section
 from ko_tui.render.trace.rail import signed_effect, spread
-from ko_tui.render.trace.stage_card import LABEL_CELLS, match_line, squeezed
-from ko_tui.texts.i18n import N_, join, plural, tr
+from ko_tui.render.trace.stage_card import LABEL_CELLS, match_line, match_parts, squeezed
+from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
@@ -80,13 +80,20 @@ class ShownRivals(NamedTuple):
         is_own = flow.stage.stage.name == self.tables[0].name  # only these are counted
         title = _title(flow, "" if is_own else flow.stage.stage.name, is_selected=flow is self.current)
         traffic = _traffic(flow, self.counts) if is_own else ""
-        first, *rows = fold(title, width - cell_len(traffic) - 2, hanging=LABEL_CELLS)
-        details: list[Line] = [[(one_line(join("; ", flow.reasons)), "")]] if flow.reasons else []
-        if with_match and plain(match := match_line(flow.stage, is_short=True)) not in "".join(flow.reasons):
-            details.append(match)
-        for detail in details:
-            rows += fold([(" " * LABEL_CELLS, ""), *detail], width, hanging=LABEL_CELLS)
-        return [spread(first, (traffic, "dim"), width), *rows]
+        inside = width - LABEL_CELLS
+        label, *parts = title
+        rows = packed(([part] for part in parts), inside)
+        if cell_len(plain(rows[-1]) + traffic) + 2 > inside:
+            rows = packed(([part] for part in parts), inside - cell_len(traffic) - 2)
+        rows[-1] = spread(rows[-1], (traffic, "dim"), inside)
+        if flow.reasons:
+            *reasons, last = map(one_line, flow.reasons)
+            texts = [*(reason + tr("; ").strip() for reason in reasons), last]
+            rows += packed(([(text, "")] for text in texts), inside, " ")
+        if with_match and plain(match_line(flow.stage, is_short=True)) not in "".join(flow.reasons):
+            rows += packed(match_parts(flow.stage, is_short=True), inside, " ")
+        first, *others = rows
+        return [[label, *first], *([(" " * LABEL_CELLS, ""), *row] for row in others)]
 
 
 def why_not_lines(tables: Sequence[TableFlows], width: int) -> Iterator[Line]:
@@ -101,7 +108,7 @@ def why_not_lines(tables: Sequence[TableFlows], width: int) -> Iterator[Line]:
 
 
 def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
-    """Return ``Lost   allowed  prod/np1  priority 3001``, with the name of a ``table`` before the action."""
+    """Return ``Lost``, ``allowed``, ``prod/np1`` and ``priority 3001``. A ``table`` is named before the action."""
     label = tr(_STANDINGS.get(flow.rival.standing, N_("Lost")))
     action = signed_effect(flow.stage)
     owners = [each.owner or each for each in flow.stage.objects[:1]]
@@ -114,12 +121,8 @@ def _title(flow: ListedFlow, table: str, *, is_selected: bool) -> Line:
             "accent" if is_selected else "dim",
         ),
         (f"{one_line(table)} {action}".lstrip(), "match" if is_selected else tone),
-        *(
-            (f"  {one_line(owner.path or owner.kind)}", "name")
-            for owner in owners
-            if owner.path not in action
-        ),
-        (f"  {priority_label(flow.stage.stage.priority)}", "dim"),
+        *((one_line(owner.path or owner.kind), "name") for owner in owners if owner.path not in action),
+        (priority_label(flow.stage.stage.priority), "dim"),
     ]
 
 

@@ -15,18 +15,20 @@ from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.ovn.explain.rules import rule_match
 from ko_tui.render.flows.logical import priority_label
-from ko_tui.render.folding import fold, with_ellipsis
+from ko_tui.render.folding import fold, packed, with_ellipsis
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, padded, plain, text_lines
 from ko_tui.render.trace.packet import changed_fields
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
 
 LABEL_CELLS = 9
+_AFTER_OPERATOR = regex(r"(?<=&&|\|\|) ")
 
 
 class CardEntry(NamedTuple):
@@ -34,6 +36,7 @@ class CardEntry(NamedTuple):
 
     label: str
     items: Sequence[Line]
+    is_sentence: bool = False  # its items are the parts of one text, and only a space separates them
 
 
 class StageEntries(NamedTuple):
@@ -54,12 +57,13 @@ class _Columns(NamedTuple):
     def listed(self, entry: CardEntry) -> list[Line]:
         """Return an entry with each item on a row of its own."""
         labels = chain([entry.label], repeat(""))
-        return [
-            row for label, item in zip(labels, entry.items, strict=False) for row in self._rows(label, item)
-        ]
+        items = packed(entry.items, self.width - LABEL_CELLS, " ") if entry.is_sentence else entry.items
+        return [row for label, item in zip(labels, items, strict=False) for row in self._rows(label, item)]
 
     def joined(self, entry: CardEntry) -> list[Line]:
         """Return an entry with as many whole items on each row as fit."""
+        if entry.is_sentence:
+            return self.listed(entry)
         separator: Piece = (f" {glyphs().dot} ", "dim")
         rows: list[Line] = []
         for item in entry.items:
@@ -79,6 +83,11 @@ def joined_rows(entries: Iterable[CardEntry], width: int) -> list[Line]:
     return [row for entry in entries for row in _Columns(width).joined(entry)]
 
 
+def listed_rows(entries: Iterable[CardEntry], width: int) -> list[Line]:
+    """Return each entry with each item on a row of its own."""
+    return [row for entry in entries for row in _Columns(width).listed(entry)]
+
+
 def stage_title(stage: ExplainedStage) -> str:
     """Return ``ls_out_acl · receiver's ACLs · table 4``."""
     flow = stage.stage
@@ -91,16 +100,16 @@ def stage_entries(stages: Sequence[ExplainedStage], index: int, selected: str = 
     """Return what a card can show of stage ``index``. The ``selected`` register or field is marked."""
     stage = stages[index]
     *action, owner = _flow_entries(stage)
-    priority: Piece = (f"  {priority_label(stage.stage.priority)}", "dim")
+    priority: Line = [(f" {priority_label(stage.stage.priority)}", "dim")]
     return StageEntries(
         table=_table_entry(stage),
-        flow=[CardEntry(tr("Match"), [[*match_line(stage), priority]]), *action, owner],
+        flow=[CardEntry(tr("Match"), [*match_parts(stage), priority], is_sentence=True), *action, owner],
         reads=CardEntry(tr("Reads"), read_items(stages, index, selected)),
         writes=[
             CardEntry(tr("Sets"), [register_pieces(register, selected) for register in values_first(stage)]),
             CardEntry(tr("Packet"), changed_fields(stage, selected)),
         ],
-        notes=list(_table_notes(stage)),
+        notes=list(table_notes(stage)),
     )
 
 
@@ -109,11 +118,11 @@ def printed_card(stage: ExplainedStage, width: int) -> list[Line]:
     [purpose] = _table_entry(stage).items
     entries = [CardEntry(tr("Table"), [[(f"{one_line(stage.title)}: ", "dim"), *purpose]])]
     if stage.effect.weight is Weight.MAJOR:
-        priority = text_lines(priority_label(stage.stage.priority), tone="dim")
-        entries.append(CardEntry(tr("Match"), [match_line(stage), *priority]))
+        priority = text_lines(priority_label(stage.stage.priority), tone="dim", indent=f"{glyphs().dot} ")
+        entries.append(CardEntry(tr("Match"), [*match_parts(stage), *priority], is_sentence=True))
         entries.append(CardEntry(tr("Note"), text_lines(*stage.assumptions, tone="dim")))
     entries.append(CardEntry(tr("Sets"), [register_pieces(register, "") for register in values_first(stage)]))
-    entries += [CardEntry(tr("Packet"), changed_fields(stage)), _owner_entry(stage)]
+    entries += [CardEntry(tr("Packet"), changed_fields(stage)), owner_entry(stage)]
     return joined_rows(entries, width)
 
 
@@ -149,12 +158,13 @@ def fitted_card(
 def read_items(stages: Sequence[ExplainedStage], index: int, selected: str = "") -> list[Line]:
     """Return each register that a stage reads: its value, what that means, and where it was set."""
     return [
-        [*register_pieces(register, selected), (f" ({_origin(stages, index, register.name)})", "dim")]
+        [*register_pieces(register, selected), (f" ({origin_text(stages, index, register.name)})", "dim")]
         for register in stages[index].reads
     ]
 
 
-def _origin(stages: Sequence[ExplainedStage], index: int, name: str) -> str:
+def origin_text(stages: Sequence[ExplainedStage], index: int, name: str) -> str:
+    """Return in which table the register that a stage reads was set."""
     setter = find_setter(stages, index, name)
     if setter is None:
         return tr("not set")
@@ -194,13 +204,21 @@ def match_line(stage: ExplainedStage, *, is_short: bool = False) -> Line:
     )
 
 
+def match_parts(stage: ExplainedStage, *, is_short: bool = False) -> list[Line]:
+    """Return the :func:`match_line` in the parts between which a row may end: each clause with its operator."""
+    line = match_line(stage, is_short=is_short)
+    clauses = _AFTER_OPERATOR.split(plain(line))
+    return [highlight(clause, "match") for clause in clauses] if len(clauses) > 1 else [line]
+
+
 def _flow_entries(stage: ExplainedStage) -> Iterator[CardEntry]:
     if stage.stage.actions:
-        yield CardEntry(tr("Action"), [highlight(one_line(" ".join(stage.stage.actions)), "actions")])
-    yield _owner_entry(stage)
+        actions = [highlight(one_line(action), "actions") for action in stage.stage.actions]
+        yield CardEntry(tr("Action"), actions, is_sentence=True)
+    yield owner_entry(stage)
 
 
-def _owner_entry(stage: ExplainedStage) -> CardEntry:
+def owner_entry(stage: ExplainedStage) -> CardEntry:
     """Return the owner of a flow. An object that is known only from an address or a port need not own it."""
     is_only_named = all(not each.uuid and object_label(each) for each in stage.objects)
     owners = [*(owner_label(owner) for owner in stage.objects), stage.use]
@@ -210,7 +228,8 @@ def _owner_entry(stage: ExplainedStage) -> CardEntry:
     )
 
 
-def _table_notes(stage: ExplainedStage) -> Iterator[CardEntry]:
+def table_notes(stage: ExplainedStage) -> Iterator[CardEntry]:
+    """Yield what the trace assumes at a stage, and then the notes on its table."""
     yield CardEntry(tr("Assumed"), [[(one_line(text), "dim")] for text in stage.assumptions])
     if (meaning := meaning_of("stages", stage.stage.name)) is not None:
         yield CardEntry("Kube-OVN", text_lines(meaning.kube_ovn, tone="dim"))

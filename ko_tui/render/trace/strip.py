@@ -11,7 +11,7 @@ from rich.cells import cell_len
 from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.explain.trace.rail import Rail, RailRow
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
-from ko_tui.render.lines import Line, Piece, Tone, cut, plain, sized_line
+from ko_tui.render.lines import Line, Piece, Tone, cut, plain
 from ko_tui.render.outcome import loss_sign
 from ko_tui.render.trace.rail import UNCUT, datapath_kind
 from ko_tui.render.trace.steps import step_pieces
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 STRIP_ROWS = 2
 SHORT_END_CELLS = 12  # of the name of a sender or receiver, before the strip scrolls
 MAX_NAME_CELLS = 28
-_EDGE_CELLS = 4  # for the mark of boxes that are out of sight
+_EDGE_CELLS = 6  # for the mark of boxes that are out of sight, and its arrow
 
 
 class Cell(NamedTuple):
@@ -40,7 +40,7 @@ class Cell(NamedTuple):
 class Box(NamedTuple):
     """A switch or router with its ``cells``, or else an end or the place of a loss, with its ``sign``.
 
-    ``row`` is its row on the path. ``detail`` is the kind of a datapath, the namespace of an end, or the kind of a node.
+    ``row`` is its row on the path. ``detail`` precedes the name if there is room: ``switch ``, ``default/``.
     """
 
     row: RailRow
@@ -133,24 +133,27 @@ def draw_strip(boxes: Sequence[Box], cursor: RailRow | None, width: int) -> Draw
             break
     if spare > 0 and end_cells == SHORT_END_CELLS:
         drawn[-1] = _draw_box(boxes[-1], cursor, end_cells + spare, has_details=False)
+    if spare < 0:
+        drawn = [_draw_box(box, cursor, MAX_NAME_CELLS, has_details=False) for box in boxes]
     first, last = (0, len(boxes)) if spare >= 0 else _window(boxes, drawn, cursor, width)
-    top: list[Piece] = [*_edge(boxes[:first], glyphs().left)]
-    bottom: list[Piece] = [(" " * cell_len(plain(top)), "")]
+    top: list[Piece] = [(" ", ""), *_hidden(boxes[:first]), (" ", "")] if first else []
+    bottom: list[Piece] = []
     targets: list[tuple[int, RailRow]] = []
     for number in range(first, last):
-        if number > first:
-            arrow = _arrow(boxes[number])
-            top.append(arrow)
-            bottom.append((" " * cell_len(arrow[0]), ""))
+        if number:
+            top += _arrow(boxes[number], cell_len(plain(bottom)) - cell_len(plain(top)))
         column = cell_len(plain(top))
         targets += [(column + start, row) for start, row in drawn[number].targets]
         top += drawn[number].lines[0]
-        bottom += drawn[number].lines[1]
-    return DrawnStrip([[*top, *_edge(boxes[last:], glyphs().arrow)], bottom], targets)
+        bottom += [(" " * (column - cell_len(plain(bottom))), ""), *drawn[number].lines[1]]
+    if last < len(boxes):
+        top += _arrow(boxes[last], cell_len(plain(bottom)) - cell_len(plain(top)))
+        top += [(" ", ""), *_hidden(boxes[last:])]
+    return DrawnStrip([top, bottom], targets)
 
 
 def _width(drawn: Sequence[DrawnStrip]) -> int:
-    return sum(cell_len(plain(each.lines[0])) + 2 for each in drawn) - 2
+    return sum(max(cell_len(plain(line)) for line in each.lines) + 2 for each in drawn) - 2
 
 
 def _window(
@@ -162,30 +165,27 @@ def _window(
         at = next((number for number, box in enumerate(boxes) if box.loss), 0)
 
     def fits(first: int, last: int) -> bool:
-        return _width(drawn[first:last]) + (_EDGE_CELLS + 1) * ((first > 0) + (last < len(boxes))) <= width
+        return _width(drawn[first:last]) + _EDGE_CELLS * ((first > 0) + (last < len(boxes))) <= width
 
     first = next((first for first in range(at) if fits(first, min(at + 2, len(boxes)))), at)
     return first, next((last for last in range(len(boxes), at + 1, -1) if fits(first, last)), at + 1)
 
 
-def _edge(hidden: Sequence[Box], arrow: str) -> Line:
-    """Return the number of boxes that are out of sight on one side, with the sign of a loss in one of them."""
-    if not hidden:
-        return []
-    loss = next((box.loss for box in hidden if box.loss), ("", ""))
-    if arrow == glyphs().left:
-        return [(f" {arrow}{len(hidden)}", "dim"), loss]
-    return [(f"{arrow}{len(hidden)}", "dim"), loss]
+def _hidden(boxes: Sequence[Box]) -> Line:
+    """Return the mark for the boxes that are out of sight on one side, with the sign of a loss in one of them."""
+    return [(glyphs().ellipsis, "dim"), next((box.loss for box in boxes if box.loss), ("", ""))]
 
 
-def _arrow(to: Box) -> Piece:
+def _arrow(to: Box, extra: int) -> Line:
+    """Return the arrow to a box. It is ``extra`` cells longer if the second row of the previous box is."""
     signs = glyphs()
-    return (signs.line + signs.head if to.is_reached else signs.dot * 2), "dim"
+    length = 1 + max(0, extra)
+    return [(signs.line * length + signs.head if to.is_reached else signs.dot * (length + 1), "dim")]
 
 
 def _draw_box(box: Box, cursor: RailRow | None, end_cells: int, *, has_details: bool) -> DrawnStrip:
     is_selected = cursor is not None and box.has(cursor)
-    name = adapt_glyphs(cut(box.name, MAX_NAME_CELLS if box.cells else end_cells))
+    name = adapt_glyphs(cut(box.name, MAX_NAME_CELLS if box.cells or box.row.step else end_cells))
     tone: Tone = ("head" if box.cells else "strong") if box.is_reached else "dim"
     detail: Piece = (box.detail if has_details else "", "dim")
     if box.cells:
@@ -196,8 +196,7 @@ def _draw_box(box: Box, cursor: RailRow | None, end_cells: int, *, has_details: 
         top = _bracketed([*sign, detail, (name, tone)], is_selected=is_selected)
         bottom = [(" " * (1 + cell_len(plain(sign))) + box.note, "dim")]
         targets = [(0, box.row)]
-    cells = max(cell_len(plain(top)), cell_len(plain(bottom)))
-    return DrawnStrip([sized_line(top, cells), sized_line(bottom, cells)], targets)
+    return DrawnStrip([top, bottom], targets)
 
 
 def _draw_cells(box: Box, cursor: RailRow | None) -> tuple[Line, list[tuple[int, RailRow]]]:

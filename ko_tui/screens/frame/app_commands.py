@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from functools import partial
 
+from ko_tui.config import THEME_ALIASES
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.frame.menus import Menus
 from ko_tui.screens.frame.navigator import Navigator
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import abbreviate, tr
+from ko_tui.util.suggestions import correction
 from ko_tui.widgets.menu import Action, Menu
+
+MAX_NAMED = 5  # contexts in an error
 
 
 class AppCommands:
@@ -38,10 +42,12 @@ class AppCommands:
 
     def take_pick_theme(self, name: str) -> None:
         if name and self._screen.ko.choose_theme(name):
-            self._notices.show(tr("Theme: {theme}.", theme=name), "good")
+            self._notices.show(tr("Theme: {theme}.", theme=THEME_ALIASES.get(name, name)), "good")
         else:
-            names = ", ".join(["ansi", *sorted(self._screen.app.available_themes)])
-            self._notices.warn(tr("Unknown theme: {theme}. Themes: {names}", theme=name, names=names))
+            hint = correction(
+                name, ["ansi", *self._screen.app.available_themes], tr("Type :theme to choose one.")
+            )
+            self._notices.warn(tr("Unknown theme: {theme}. {hint}", theme=name, hint=hint))
 
     def action_toggle_mouse(self) -> None:
         if self._screen.ko.toggle_mouse():
@@ -77,5 +83,5 @@ class AppCommands:
         if name in contexts:
             self._screen.ko.change_context(name)
         else:
-            names = ", ".join(contexts)
-            self._notices.warn(tr("Unknown context: {context}. Contexts: {names}", context=name, names=names))
+            hint = correction(name, contexts, tr("Contexts: {names}", names=abbreviate(contexts, MAX_NAMED)))
+            self._notices.warn(tr("Unknown context: {context}. {hint}", context=name, hint=hint))

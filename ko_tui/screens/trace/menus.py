@@ -11,6 +11,7 @@ from ko_tui.backend.paths.connection.reply import can_trace_reply
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.render.lines import Line, plain
+from ko_tui.render.trace.flow_code import stage_names
 from ko_tui.render.trace.head import verdict_facts
 from ko_tui.render.trace.landmarks import backend_at, end_at
 from ko_tui.render.trace.stage_card import read_items, register_pieces
@@ -24,8 +25,10 @@ from ko_tui.screens.frame.object_menu import (
     object_title,
     open_object_menu,
 )
+from ko_tui.screens.trace.name_menus import NameMenus
 from ko_tui.texts.i18n import tr
-from ko_tui.widgets.menu import Action, Menu, command_actions
+from ko_tui.widgets.action_groups import FIRST_ACTIONS
+from ko_tui.widgets.menu import Action, ActionGroup, Menu, command_actions
 from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
@@ -35,7 +38,7 @@ if TYPE_CHECKING:
     from ko_tui.screens.trace.verdict import VerdictScreen
     from ko_tui.widgets.trace_view import TraceView
 
-_FIRST_ACTIONS = 3  # of a row, before the way to the verdict: that must be in sight
+_FIRST_ACTIONS = FIRST_ACTIONS - 1  # of a row, before the way to the verdict: that must be in sight
 
 
 class TraceMenus:
@@ -49,6 +52,7 @@ class TraceMenus:
         *,
         follow_register: Callable[[str], None],
         show_endpoint: Callable[[int], None],
+        stop_stepping: Callable[[], None],
     ) -> None:
         self._screen = screen
         self._trace_view = trace_view
@@ -56,6 +60,8 @@ class TraceMenus:
         self._rivals = rivals
         self._follow_register = follow_register
         self._show_endpoint = show_endpoint
+        self._stop_stepping = stop_stepping
+        self.names = NameMenus(screen, trace_view, follow_register)
 
     def of_row(self) -> Menu:
         """Return the menu of the selected row. Each leads to that of the verdict."""
@@ -63,8 +69,8 @@ class TraceMenus:
         if view.is_on_verdict or not view.rows:
             return self.of_verdict()
         actions = list(self._row_actions())
-        whole = Action(tr("The whole trace: edit, probe, save, ovn-trace"), submenu=self.of_verdict)
-        actions.insert(_FIRST_ACTIONS, whole)
+        text = tr("The whole trace: edit, probe, save, ovn-trace")
+        actions.insert(_FIRST_ACTIONS, Action(text, submenu=self.of_verdict, group=ActionGroup.RELATED))
         row = view.current_row
         return Menu(
             self._trace_view.title(), actions, self._trace_view.facts, (row.kind, row.stage, row.table)
@@ -75,6 +81,7 @@ class TraceMenus:
         screen = self._screen
         result = screen.result
         actions = [
+            Action(command="trace.step-mode", group=ActionGroup.INSPECT),
             *command_actions("trace.edit", "trace.swap", "trace.probe"),
             *self._endpoint_actions(),
             *self._cause_actions(),
@@ -115,6 +122,7 @@ class TraceMenus:
             yield Action(tr("Show {name} as YAML", name=object_title(cause)), yaml, Shortcut.OBJECT)
 
     def _show_rivals(self) -> None:
+        self._stop_stepping()
         self._view.select(self._view.rail.deciding_row())
         self._rivals.action_why_not()
 
@@ -126,6 +134,7 @@ class TraceMenus:
         elif row.kind in ("sender", "receiver"):
             yield from self._end_actions(end_at(view.rail, row), backend_at(view.rail, row))
         elif row.kind == "pipeline" and view.current:
+            yield Action(tr("Step through the stages from here"), command="trace.step-mode")
             yield from self._datapath_actions(view.current.datapath, view.current.stage.name)
         elif row.table:
             yield Action(tr("Show this flow in Flows"), command="trace.logical")
@@ -140,49 +149,53 @@ class TraceMenus:
             )
         if view.is_unfolded or view.folded_count:
             text = tr("Show all {count} stages", count=view.stage_count)
-            yield Action(tr("Fold the minor stages") if view.is_unfolded else text, command="trace.unfold")
+            text = tr("Fold the minor stages") if view.is_unfolded else text
+            yield Action(text, command="trace.unfold", is_rare=True)
 
     def _stage_actions(self, stage: ExplainedStage) -> Iterator[Action]:
         screen = self._screen
+        yield Action(tr("Step through the stages from here"), command="trace.step-mode")
+        if stage_names(stage):
+            yield Action(tr("Open a name in this flow"), submenu=self.names.of_stage)
+        if watchable_names(stage):
+            yield Action(tr("Follow a register or field"), submenu=partial(self._of_registers, stage))
+        if stage.stage.uuid:
+            yield Action(tr("Show this table in Flows"), command="trace.logical")
+        if not stage.assumed:
+            yield Action(command="trace.why-not")
         rivals = self._trace_view.rivals
         if rivals and rivals.losers:
             flow = rivals.losers[0]
-            note: Line = [(flow.stage.effect.text, "dim")]
             yield Action(
                 tr("Try the nearest rule that lost"),
                 partial(self._rivals.trace_nearest, flow.rival),
-                note=note,
+                note=[(flow.stage.effect.text, "dim")],
             )
-        if not stage.assumed:
-            yield Action(command="trace.why-not")
-        if stage.stage.uuid:
-            yield Action(tr("Show this table in Flows"), command="trace.logical")
-        yield from self._register_actions(stage)
-        if meaning_of("stages", stage.stage.name):
-            yield Action(tr("Explain this table"), partial(screen.inspector.take_explain, stage.stage.name))
         for owner in stage.objects[:1]:
-            yield object_row(screen, owner)
+            yield object_row(screen, owner)._replace(group=ActionGroup.RELATED)
+        if meaning_of("stages", stage.stage.name):
+            explain = partial(screen.inspector.take_explain, stage.stage.name)
+            yield Action(tr("Explain this table"), explain, group=ActionGroup.INSPECT)
         yield Action(command="trace.object")
         yield from self._node_actions()
 
-    def _register_actions(self, stage: ExplainedStage) -> Iterator[Action]:
-        """Yield an action for each register and field of a stage, with its value and its meaning."""
+    def _of_registers(self, stage: ExplainedStage) -> Menu:
+        """Return the list of the registers and fields of a stage, each with its value and its meaning."""
         view = self._view
         reads = read_items(view.rail.stages, view.current_number)
         writes = [register_pieces(register, "") for register in registers_set(stage)]
         items = {item[0][0]: item for item in (*reads, *writes)}
-        names = watchable_names(stage)
-        keys = dict(zip((*names[-1:], *names[:1]), (Shortcut.LEFT, Shortcut.RIGHT), strict=False))
-        for name in names:
+        actions = []
+        for name in watchable_names(stage):
             item = items.get(name, [(name, "")])
             note: Line = [(plain(item[2:]).strip(), "dim")]
-            follow = partial(self._follow_register, name)
-            yield Action(tr("Follow {name}", name=plain(item[:2])), follow, keys.get(name), note)
+            actions.append(Action(plain(item[:2]), partial(self._follow_register, name), note=note))
+        return Menu(tr("Follow a register or field"), actions, is_list=True)
 
     def _node_actions(self) -> Iterator[Action]:
         if node := self._screen.current_node():
             yield Action(tr("Show the OpenFlow tables on the nodes"), command="trace.openflow")
-            yield Action(tr("Follow the logs of {node}", node=node), command="trace.logs")
+            yield Action(tr("Show the logs of {node}", node=node), command="trace.logs")
 
     def _end_actions(self, end: Endpoint, backend: str) -> Iterator[Action]:
         if backend:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
@@ -36,6 +37,7 @@ from ko_tui.screens.trace.packet_commands import PacketCommands
 from ko_tui.screens.trace.real_packets import TOPIC, RealPackets
 from ko_tui.screens.trace.rivals import StageRivals
 from ko_tui.screens.trace.saving import ConnectionExporter
+from ko_tui.screens.trace.stepping import Stepper
 from ko_tui.screens.trace.verdict import VerdictScreen
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command, logs_command, object_command
@@ -52,6 +54,8 @@ if TYPE_CHECKING:
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.frame.links import ObjectLookup
 
+_IN_STEP_MODE = {"pipeline": True, "register": False, "unfold": False}  # actions that work in only one mode
+
 
 class TraceScreen(VerdictScreen):
     """The result of one trace. ``is_reply`` marks the trace of a reply, whose own reply is not traced.
@@ -67,12 +71,24 @@ class TraceScreen(VerdictScreen):
         "⊘": N_("blocked here"),
         "✖": N_("fails here"),
         "?": N_("not checked"),
+        "✔": N_("the clause matches"),
         "◆": N_("differs from the last trace"),
     }
     commands: ClassVar[tuple[Command, ...]] = (
         Command("trace.why-not", Shortcut.WHY, N_("Show why the other rules lost"), of_row=True),
         Command("trace.left", Shortcut.LEFT, N_("Follow the previous register"), action="register(-1)"),
         Command("trace.right", Shortcut.RIGHT, N_("Follow the next register"), action="register(1)"),
+        Command("trace.step-mode", Shortcut.STEP, N_("Step through the stages"), colon=("step",)),
+        Command("trace.previous-pipeline", Shortcut.LEFT, N_("Previous pipeline"), action="pipeline(-1)"),
+        Command("trace.next-pipeline", Shortcut.RIGHT, N_("Next pipeline"), action="pipeline(1)"),
+        Command("trace.next-name", Shortcut.PANE, N_("Next name in the flow"), action="name(1)", of_row=True),
+        Command(
+            "trace.previous-name",
+            Shortcut.PREVIOUS_NAME,
+            N_("Previous name in the flow"),
+            action="name(-1)",
+            of_row=True,
+        ),
         Command("trace.unfold", Shortcut.UNFOLD, N_("Unfold or fold the stages"), of_row=True),
         Command("trace.probe", Shortcut.PROBE, N_("Try the connection"), colon=("probe",)),
         Command("trace.edit", Shortcut.EDIT, N_("Edit the packet")),
@@ -127,13 +143,15 @@ class TraceScreen(VerdictScreen):
         self._first_flow = flow
         self.trace_view = TraceView(WholePath(self.result))
         self.rivals = StageRivals(self, self.trace_view)
-        self.add_commands(PacketCommands(self), RealPackets(self), self.rivals)
+        self.stepper = Stepper(self, self.trace_view)
+        self.add_commands(PacketCommands(self), RealPackets(self), self.rivals, self.stepper)
         self._menus = TraceMenus(
             self,
             self.trace_view,
             self.rivals,
             follow_register=self.follow_register,
             show_endpoint=self.show_endpoint,
+            stop_stepping=self.stepper.stop,
         )
         self._logical = result  # before the hosts are read
         self._pending_endpoint = 0  # its index, while its trace runs
@@ -151,6 +169,8 @@ class TraceScreen(VerdictScreen):
         view = self.stages
         if self.rivals.current:
             return ("enter", tr("try this rule")), ("esc", tr("back"))
+        if view.is_stepping:
+            return self.stepper.hints()
         keys = self.first_keys()
         register = (f"{keys['left']} {keys['right']}", tr("register"))
         if view.followed:
@@ -166,9 +186,19 @@ class TraceScreen(VerdictScreen):
     def general_actions(self) -> Sequence[Action]:
         return [action for action in self._menus.of_verdict().actions if action.command]
 
+    def menu_opened(self) -> None:
+        self.stepper.find_facts()
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        if action in _IN_STEP_MODE and _IN_STEP_MODE[action] != self.stages.is_stepping:
+            return False
+        return super().check_action(action, parameters)
+
     def offers(self, command: Command) -> bool:
         session = self.session
         plan = self.result.plan
+        if command.id == "trace.step-mode":
+            return bool(self.stages.rail.stages) and not self.stages.is_stepping
         if command.id in ("trace.next", "trace.previous"):
             return len(self.result.endpoints) > 1
         if command.id not in ("trace.probe", "trace.follow", "trace.record"):
@@ -223,6 +253,7 @@ class TraceScreen(VerdictScreen):
         self.rivals.forget()
         comparison = compare_verdicts(previous, self.result) if previous else None
         self.stages.show(WholePath(self.result), comparison, self._first_flow)
+        self.stepper.forget()
 
     def show_result(self, result: Connection) -> None:
         """Update the path too. The stages stay, unless a kernel sends another packet or the reply is lost."""
@@ -290,13 +321,19 @@ class TraceScreen(VerdictScreen):
         self.show_details()
 
     def activate_line(self) -> None:
-        """Trace a packet for the selected rival, or unfold the stages that a row stands for, or open the row."""
+        """Trace a packet for the selected rival, open the selected name or row, or unfold what a row stands for."""
         if flow := self.rivals.current:
             self.rivals.trace_nearest(flow.rival)
+        elif name := self.trace_view.step_cursor.name:
+            self.menus.open_row(partial(self._menus.names.of_name, name))
         elif self.stages.current_row.kind in ("summary", "copies") and not self.stages.is_on_verdict:
             self.action_unfold()
         else:
             super().activate_line()
+
+    def action_why_not(self) -> None:
+        self.stepper.stop()
+        self.rivals.action_why_not()
 
     def action_unfold(self) -> None:
         self.stages.toggle_folding()
@@ -318,6 +355,8 @@ class TraceScreen(VerdictScreen):
         if self.filter_text():  # both use n
             self.filter_changed("")
         self.notices.clear()
+        self.stepper.stop()
+        self.stepper.find_facts()
         view.follow(Watch.of(view.rail.stages, view.current_number, name))
         if name == GUIDED_REGISTER:
             self.show_hint("register")
@@ -424,18 +463,21 @@ class TraceScreen(VerdictScreen):
         if not is_traceable and selected and selected.stage.uuid and node:
             self.navigator.begin_visit("openflow", f"{node} cookie=0x{selected.stage.uuid}")
             return
+        self.stepper.stop()
         if self.stages.rail.datapath:
             self.stages.extend(WholePath(self.result))
         else:
             self.with_datapath(lambda _: self._unfold_tables())
 
     async def action_back(self) -> None:
-        """First leave the rivals, the search, the register, or the OpenFlow tables that the cursor is in."""
+        """First leave the rivals, the search, step mode, the register, or the OpenFlow tables that the cursor is in."""
         if self.rivals.current:
             self.rivals.action_why_not()
         elif self.filter_text():
             self.filter_changed("")
             self.notices.clear()
+        elif self.stages.is_stepping:
+            self.stepper.stop()
         elif self.stages.followed:
             self.stages.follow(None)
         elif self.stages.current_row.table:

@@ -58,7 +58,9 @@ class StageRivals:
 
     @property
     def _stage(self) -> ExplainedStage | None:
-        return self._view.rail_view.selected_stage
+        """The selected stage. Step mode has no rivals, since their packet counts need requests."""
+        path = self._view.rail_view
+        return None if path.is_stepping else path.selected_stage
 
     def follow_cursor(self) -> None:
         """Remove the rivals if another stage is selected, and list those of that stage if a rule decided there."""

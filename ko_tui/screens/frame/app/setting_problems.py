@@ -9,6 +9,7 @@ from textual.theme import BUILTIN_THEMES
 from ko_tui.config import Settings, resolve_theme
 from ko_tui.screens.frame.app.themes import THEMES
 from ko_tui.texts.i18n import tr
+from ko_tui.util.suggestions import correction
 from ko_tui.widgets.keymap import keymap_problems
 
 
@@ -16,7 +17,8 @@ def setting_problems(settings: Settings) -> Iterator[str]:
     """Yield a sentence for each mistake. The setting is then ignored, or that part of it."""
     themes = [*(theme.name for theme in THEMES), *BUILTIN_THEMES]
     if resolve_theme(settings.theme, {}) not in themes:
-        yield tr("Unknown theme: {theme}. Themes: {names}", theme=settings.theme, names=", ".join(themes))
+        hint = correction(settings.theme, themes, tr("Use auto, ko-night, ko-day or ansi."))
+        yield tr("Unknown theme: {theme}. {hint}", theme=settings.theme, hint=hint)
     if settings.column_titles:
         from ko_tui.screens.pods.columns import default_columns, optional_columns  # not for the first paint
 

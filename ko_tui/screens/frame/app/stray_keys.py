@@ -6,10 +6,17 @@ from textual.events import Key
 
 from ko_tui.screens.frame.worker import WorkerScreen
 from ko_tui.screens.registry import commands_here
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
+from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import SCREEN_MODES
 from ko_tui.widgets.keymap import split_keys
 from ko_tui.widgets.prompt import PromptLine
+
+_WITH_MODIFIER = regex(r"(?:ctrl|alt)\+[a-z]")
+_HABITS = {  # keys of other programs, which terminals reserve for flow control
+    "ctrl+s": N_("ctrl+s has no effect. Type :save to save this view."),
+    "ctrl+q": N_("ctrl+q has no effect. Type :q to quit."),
+}
 
 
 def handle_stray_key(screen: WorkerScreen, event: Key) -> bool:
@@ -35,9 +42,13 @@ def handle_stray_key(screen: WorkerScreen, event: Key) -> bool:
 
 
 def _why_no_effect(screen: WorkerScreen, event: Key) -> str:
-    """Return why a printable key has no effect; "" for other keys, and for one that has a command."""
-    key = event.character or ""
-    if not event.is_printable or key.isspace() or event.key in screen.active_bindings:
+    """Return why a character, or a letter with ctrl or alt, has no effect; "" for other keys and for commands."""
+    if event.key in screen.active_bindings:
+        return ""
+    if event.key in _HABITS and not screen.ko.dashboard:
+        return tr(_HABITS[event.key])
+    key = event.key if _WITH_MODIFIER.fullmatch(event.key) else event.character if event.is_printable else ""
+    if not key or key.isspace():
         return ""
     shortcuts = (command.shortcut for _, command in commands_here(screen) if command.shortcut)
     if screen.ko.dashboard and any(event.key in split_keys(shortcut.keys) for shortcut in shortcuts):

@@ -1,0 +1,138 @@
+"""What a traced stage writes to registers and headers, and which stage reads that next."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from ko_tui.ovn.explain.dataflow import (
+    OUTPORT,
+    earlier_stages,
+    is_read,
+    is_register,
+    registers_set,
+    share_bits,
+    values_set,
+)
+from ko_tui.ovn.explain.flow_names import find_names
+from ko_tui.ovn.explain.match import MatchContext
+from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
+from ko_tui.ovn.explain.trace.stage import register_value
+from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN, register_bits
+
+CT_STATE = "ct_state"
+_READ_BY_OUTPUT = (OUTPORT, "flags.loopback")  # ovn-sb(5), "output"
+
+
+class Write(NamedTuple):
+    """A register or field that a stage writes.
+
+    ``before`` is "" if it had no value. If its bits held another register, ``overwrites`` names that one.
+    ``reader`` is the index of the stage that reads it next, or None. Without one, ``replacer`` may be the stage that
+    writes it again.
+    """
+
+    after: RegisterValue
+    before: str
+    overwrites: str
+    reader: int | None
+    replacer: int | None
+
+
+def stage_writes(stages: Sequence[ExplainedStage], index: int, context: MatchContext) -> list[Write]:
+    """Return what stage ``index`` writes: first the values that change, in the order of its actions."""
+    stage = stages[index]
+    # A match reveals the state that the conntrack action of an earlier stage has set.
+    written = {each.name: each for each in stage.registers if each.name != CT_STATE}
+    if values_set(stage, CT_STATE) and stage.effect.key.startswith("tracked."):
+        following = next(later_stages(stages, index), None)
+        state = UNKNOWN if following is None else stages[following].packet_before.get(CT_STATE, UNKNOWN)
+        written[CT_STATE] = register_value(CT_STATE, state, context)
+    writes = (
+        Write(after, *_held_before(stages, index, name), *_next_use(stages, index, name, context))
+        for name, after in written.items()
+    )
+    return sorted(writes, key=lambda write: write.before == write.after.value)
+
+
+def later_stages(stages: Sequence[ExplainedStage], index: int) -> Iterator[int]:
+    """Yield the stages that the packet and its copies pass after stage ``index``."""
+    passed = {index}
+    for later in range(index + 1, len(stages)):
+        if later - stages[later].distance in passed:
+            passed.add(later)
+            yield later
+
+
+def _held_before(stages: Sequence[ExplainedStage], index: int, name: str) -> tuple[str, str]:
+    """Return ``Write.before`` and ``Write.overwrites``."""
+    stage = stages[index]
+    if name in stage.packet_before:
+        return stage.packet_before[name], ""
+    if not is_register(name):
+        return "" if name == CT_STATE else UNKNOWN, ""
+    for earlier in earlier_stages(stages, index):
+        if stages[earlier].block is not stage.block:
+            break
+        for other in registers_set(stages[earlier]):
+            if register_bits(other.name) & register_bits(name) and other.value != "0":
+                return UNKNOWN, other.name
+    return "0", ""
+
+
+def _next_use(
+    stages: Sequence[ExplainedStage], index: int, name: str, context: MatchContext
+) -> tuple[int | None, int | None]:
+    """Return ``Write.reader`` and ``Write.replacer``."""
+    register = context.register(name)
+    implicit = ("output",) if name in _READ_BY_OUTPUT else register.read_in if register else ()
+    if name != OUTPORT and _runs(stages[index], implicit):
+        return index, None
+    keeping = {index}
+    replacer = None
+    for later in later_stages(stages, index):
+        stage = stages[later]
+        if later - stage.distance not in keeping or not _is_kept(name, stages[index], stage):
+            continue
+        if _reads(stage, name) or _runs(stage, implicit):
+            return later, None
+        if _overwrites(stage, name):
+            replacer = replacer or later
+        else:
+            keeping.add(later)
+    return None, replacer
+
+
+def _is_kept(name: str, setter: ExplainedStage, later: ExplainedStage) -> bool:
+    """Return whether OVN keeps a value until a later stage. Flags and ``outport`` reach the egress pipeline."""
+    if setter.block is later.block or not is_register(name):
+        return True
+    reaches_egress = setter.datapath == later.datapath and later.pipeline == "egress"
+    return reaches_egress and not register_bits(name)
+
+
+def _reads(stage: ExplainedStage, name: str) -> bool:
+    if is_read(name, stage.stage.match, stage.stage.actions):
+        return True
+    return not is_register(name) and any(
+        share_bits(name, span.name.text.removesuffix("--")) and not action[span.end :].startswith(" = ")
+        for action in stage.stage.actions
+        if name in action
+        for span in find_names(action)
+    )
+
+
+def _overwrites(stage: ExplainedStage, name: str) -> bool:
+    """Return whether a stage replaces all bits of a value."""
+    bits = register_bits(name)
+    if name == CT_STATE:
+        return stage.effect.key.startswith("tracked.")
+    return any(
+        each.name == name or (bits and not bits & ~register_bits(each.name)) for each in stage.registers
+    )
+
+
+def _runs(stage: ExplainedStage, actions: Sequence[str]) -> bool:
+    return bool(actions) and any(
+        span.name.text in actions for action in stage.stage.actions for span in find_names(action)
+    )
