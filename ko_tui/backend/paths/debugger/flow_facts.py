@@ -14,7 +14,7 @@ from ko_tui.backend.model.simulator import SIMULATOR_LOCK
 from ko_tui.ovn.explain.flow_names import find_names
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.register_map import RegisterUse, names_registers, register_map
+from ko_tui.ovn.explain.register_map import REGISTER_MARKS, RegisterUse, register_map
 from ko_tui.ovn.explain.releases import pipeline_of
 from ko_tui.ovn.explain.table_use import TableRef, scan_table
 from ko_tui.ovn.explain.trace.match_clauses import alternatives
@@ -96,7 +96,8 @@ def _registers(index: FlowIndex, name: str, version: OvnVersion) -> list[Registe
         check_cancelled()
         ids = dict(index.rows.struct(uuids[0], ORIGIN_DECODER).external_ids[1])
         bodies = (index.rows.struct(uuid, BODY_DECODER) for uuid in uuids)
-        flows = filter(names_registers, (f"{body.match} {body.actions}" for body in bodies))
+        texts = (f"{body.match} {body.actions}" for body in bodies)
+        flows = (text for text in texts if any(mark in text for mark in REGISTER_MARKS))
         uses.append(scan_table(TableRef(pipeline, number, ids.get("stage-name", "")), flows))
     return register_map(uses, version)
 
