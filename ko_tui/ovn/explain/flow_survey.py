@@ -47,13 +47,16 @@ class FlowSurvey:
             scan_table(_table_of(flows[0]), map(_text_of, flows)), typical_flow(spread(flows))
         )
 
-    def acting_flows(self, pipeline: str) -> dict[TableRef, int]:
-        """Return the tables of a pipeline in order, each with the number of flows that do more than continue."""
+    def flow_counts(self, pipeline: str) -> dict[TableRef, int]:
+        """Return the tables of a pipeline in order, each with its number of flows; 0 if it only passes packets on."""
         counts = Counter[TableRef]()
+        acting = set[TableRef]()
         for flow in self._find_flows(stage_prefix(pipeline)):
             if pipeline_of(flow.stage) == pipeline:
-                counts[_table_of(flow)] += acts(flow)
-        return dict(sorted(counts.items()))
+                counts[_table_of(flow)] += 1
+                if acts(flow):
+                    acting.add(_table_of(flow))
+        return {table: counts[table] if table in acting else 0 for table in sorted(counts)}
 
 
 def _table_of(flow: Flow) -> TableRef:

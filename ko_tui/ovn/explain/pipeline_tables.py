@@ -14,7 +14,7 @@ from ko_tui.texts.i18n import tr
 
 
 class PipelineTable(Struct, frozen=True):
-    """A table with its texts. ``flows`` counts those that do more than continue; None without a cluster."""
+    """A table with its texts. ``flows`` is 0 if it only passes packets on, and None without a cluster."""
 
     number: int
     stage: str

@@ -81,7 +81,9 @@ def datapath_registers(stages: Iterable[StageFlows], version: OvnVersion) -> lis
     """Return the register map of the tables of ``lflow-list``. This scans all their flows, so keep the result."""
     uses = []
     for stage in stages:
-        flows = filter(_has_mark, (line.decode(errors="replace") for line in stage.lines))
+        flows = filter(
+            _has_mark, (line[line.find(b"match=(") :].decode(errors="replace") for line in stage.lines)
+        )
         uses.append(scan_table(TableRef(stage.pipeline, stage.table, stage.stage), flows))
     return register_map(uses, version)
 

@@ -91,11 +91,20 @@ def all_fields() -> tuple[RegisterField, ...]:
     """Return every field at each of its locations, in the order of the data file."""
     fields = []
     for key, entry in read_data("registers").items():
-        lists = [tuple(entry.get(name, ())) for name in ("stages", "read_in", "set_in")]
         for position in entry["at"]:
             location, _, releases = position.partition("@")
-            field = RegisterField(key, location, entry["scope"], entry["kind"], releases, *lists)
-            fields.append(replace(field, of_controller="of_controller" in entry))
+            field = RegisterField(
+                key,
+                location,
+                entry["scope"],
+                entry["kind"],
+                releases,
+                stages=tuple(entry.get("stages", ())),
+                read_in=tuple(entry.get("read_in", ())),
+                set_in=tuple(entry.get("set_in", ())),
+                of_controller=entry.get("of_controller", False),
+            )
+            fields.append(field)
     return tuple(fields)
 
 

@@ -222,7 +222,7 @@ async def test_a_table_that_a_line_names_can_be_explained(running: Running) -> N
         while "lr_in_learn_neighbor" not in driven.app.screen.copy_text():
             await driven.press("down")
         await driven.run("Explain the table lr_in_learn_neighbor")
-        await driven.until(lambda: "lr_in_learn_neighbor" in driven.text().splitlines()[1])
+        await driven.until(lambda: "lr_in_learn_neighbor" in "".join(driven.text().splitlines()[1:2]))
 
 
 async def test_esc_returns_from_a_new_form_to_the_trace_that_opened_it(running: Running) -> None:

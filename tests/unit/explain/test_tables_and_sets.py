@@ -36,10 +36,12 @@ def test_a_pipeline_is_listed_in_order(pipeline: str, capsys: pytest.CaptureFixt
     ]
 
 
-def test_a_pipeline_of_a_cluster_counts_the_flows_that_act(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_pipeline_of_a_cluster_counts_the_flows_of_the_tables_in_use(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
     tables = run(capsys, "--demo explain switch ingress")["pipeline"]["tables"]
     counts = {table["stage"]: table["flows"] for table in tables}
-    assert (counts["ls_in_qos"], counts["ls_in_pre_hairpin"]) == (0, 1)
+    assert (counts["ls_in_qos"], counts["ls_in_pre_hairpin"]) == (0, 2)
 
 
 def test_the_tables_of_a_group_follow_each_other() -> None:

@@ -58,7 +58,7 @@ def explain_topic(topic: str, version: OvnVersion, cluster: Cluster | None) -> E
         return ExplainResult(registers=survey.registers, flows=origin, ok=True, findings=unread)
     name = topic.replace(" ", "_")
     own, unread = _survey_cluster(cluster) if cluster else (None, [])
-    counts = own.acting_flows(name) if own else {}
+    counts = own.flow_counts(name) if own else {}
     origin = FlowOrigin("cluster" if counts else "release", version)
     return ExplainResult(
         pipeline=list_pipeline(name, version, counts), flows=origin, ok=True, findings=unread

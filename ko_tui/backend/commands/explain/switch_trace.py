@@ -17,7 +17,7 @@ from ko_tui.ovn.output import ofproto_trace
 from ko_tui.ovn.output.ofproto_trace import OfBlock, OfRule, OfTrace, OfVerdict
 from ko_tui.ovn.output.sections import Section
 from ko_tui.ovn.ovs_flow import connection_fields, match_fields, read_flow
-from ko_tui.ovn.versions import OvnVersion
+from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.texts.catalog import find_text, text_for
 from ko_tui.texts.i18n import N_, tr
 
@@ -69,13 +69,18 @@ class ExplainedSwitchTrace(Struct, frozen=True):
         return next((switch_pass.flow for switch_pass in self.passes if switch_pass.flow), "")
 
 
-def explain_switch_trace(section: Section, version: OvnVersion | None) -> ExplainedSwitchTrace | None:
-    """Explain an ``ofproto/trace``. Return None for other text, unless a command printed it: then it is an error."""
+def explain_switch_trace(
+    section: Section, version: OvnVersion | None, possible: Sequence[OvnVersion] = KNOWN
+) -> ExplainedSwitchTrace | None:
+    """Explain an ``ofproto/trace``. Return None for other text, unless a command printed it: then it is an error.
+
+    Without a ``version``, its release is one of the ``possible`` ones.
+    """
     trace = ofproto_trace.parse(section.text)
     blocks = [block for block in trace.blocks if block.flow or block.datapath_actions or block.rules]
     if not blocks and not section.command:
         return None
-    fitting = fitting_releases(lookups_of(trace))
+    fitting = [release for release in fitting_releases(lookups_of(trace)) if release in possible]
     releases = [version] if version else fitting
     lookups = explain_lookups(lookups_of(trace), releases)
     remaining = iter(lookups)

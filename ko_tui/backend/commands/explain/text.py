@@ -38,7 +38,7 @@ from ko_tui.ovn.output.sections import (
     whole_log,
 )
 from ko_tui.ovn.ovs_flow import read_flow
-from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -58,6 +58,7 @@ class ExplainContext(Struct, frozen=True):
     objects: Mapping[str, ObjectRef] = field(
         default_factory=dict
     )  # by the addresses, ports, UUIDs and cookies
+    releases: Sequence[OvnVersion] = KNOWN  # that an ofproto/trace can be of
 
 
 def explain_text(text: str, context: ExplainContext | None = None) -> ExplainResult:
@@ -68,7 +69,7 @@ def explain_text(text: str, context: ExplainContext | None = None) -> ExplainRes
     outputs = split_outputs(text)
     is_diff = diff_sides(text) is not None
     if is_diff and context.version is None:
-        context = replace(context, version=_common_release(outputs))
+        context = replace(context, releases=_common_releases(outputs))
     explained: list[ExplainedSection] = []
     skipped: list[Finding] = []
     for kind, section in outputs:
@@ -159,11 +160,10 @@ def _kind_of_switch_output(section: Section) -> OutputKind | None:
     return "ofproto" if "ofproto/trace" in section.command else None  # it printed only an error
 
 
-def _common_release(outputs: Sequence[tuple[OutputKind | None, Section]]) -> OvnVersion | None:
-    """Return the release of both sides of a diff, each of which may have too few tables to identify it."""
+def _common_releases(outputs: Sequence[tuple[OutputKind | None, Section]]) -> list[OvnVersion]:
+    """Return the releases that fit both sides of a diff, each of which may have too few tables to decide."""
     both = ofproto_trace.parse("\n".join(section.text for kind, section in outputs if kind == "ofproto"))
-    releases = fitting_releases(switch_trace.lookups_of(both))
-    return releases[0] if len(releases) == 1 else None
+    return fitting_releases(switch_trace.lookups_of(both))
 
 
 def _explain_output(
@@ -179,7 +179,7 @@ def _explain_output(
         case "openflow":
             return openflow.explain_dump(section, context.version)
         case "ofproto":
-            return switch_trace.explain_switch_trace(section, context.version)
+            return switch_trace.explain_switch_trace(section, context.version, context.releases)
         case "datapath":
             return openflow.explain_datapath_dump(section)
     return None

@@ -140,7 +140,13 @@ def _tables_in(lookups: Sequence[OfRule], version: OvnVersion) -> list[OpenFlowT
 def _marked_table(rule: OfRule, version: OvnVersion) -> OpenFlowTable:
     landmarks = (landmark.name for landmark in find_landmarks([rule]))
     parts = [*_register_marks(rule), *_lookup_marks(rule, version), *landmarks]
-    return _only(openflow_table(rule.table, version), parts)
+    table = openflow_table(rule.table, version)
+    # The last flow of a switch's table drops only with default_acl_drop.
+    if (rule.priority, rule.own_lines) == (0, ["drop"]) and not any(
+        "_acl" in stage for stage in table.stages
+    ):
+        parts.append("lr_")
+    return _only(table, parts)
 
 
 def _only(table: OpenFlowTable, parts: Sequence[str]) -> OpenFlowTable:
