@@ -28,7 +28,7 @@ class Meaning(Struct, frozen=True):
     yes: str = ""
     no: str = ""
     # Of a register.
-    cleared: str = ""  # what setting it to 0 does, if that says more than ``no``
+    cleared: str = ""  # what setting it to 0 does, where ``no`` is not enough
     # Of a stage.
     group: str = ""  # a verb that it shares with its neighbours in the pipeline, such as Route
     summary: str = ""  # what it does, in one line

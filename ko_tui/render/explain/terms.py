@@ -81,7 +81,8 @@ def _meanings(terms: Sequence[Term], examples: Sequence[TableExample], *, is_sur
     """Return each meaning in full; or, for a register with many uses, the first in full and then a table."""
     by_stage = {example.stage: example for example in examples}
     lines: list[Line] = []
-    for term in terms if len(terms) <= MAX_IN_FULL else terms[:1]:
+    in_full = terms if len(terms) <= MAX_IN_FULL else terms[:1]
+    for term in in_full:
         lines += [BLANK, *_entry(term)]
         if term.name in by_stage:
             lines += _example_lines(by_stage[term.name])

@@ -209,7 +209,7 @@ def register_value(name: str, value: str, context: MatchContext) -> RegisterValu
 
 
 def _describe_state(name: str, value: str, context: MatchContext) -> str:
-    """Return what the value of a bit means, or the 0 of a number; "" if the title and the value say it all."""
+    """Return what the value of a bit means, or the 0 of a number; "" if the title and the value are enough."""
     if value != "0":
         return context.fact(name, is_set=True) if value == "1" else ""
     register = context.register(name)
