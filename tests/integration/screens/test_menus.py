@@ -235,3 +235,19 @@ async def test_esc_returns_from_a_new_form_to_the_trace_that_opened_it(running: 
         await driven.sees("Destinations", "[default/server")
         await driven.press("escape")
         await driven.until(lambda: driven.app.screen is trace)
+
+
+@pytest.mark.parametrize(
+    ("term", "shown"),
+    [
+        ("registers", "set by 4 pre_acl"),
+        ("router egress", "lr_out_chk_dnat_local"),
+        ("@np1.prod", "Pod prod/api-6b9f7"),
+        ("np1.prod", "Pod prod/api-6b9f7"),
+        ("@np2.prod", "Unknown port group"),
+    ],
+)
+async def test_a_topic_or_a_set_is_explained(running: Running, term: str, shown: str) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command(f"explain {term}")
+        await driven.sees(shown)
