@@ -102,6 +102,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         self.completion_names: dict[str, list[str]] = {}  # by kind, such as endpoint, node or datapath
         self.requested_names: set[str] = set()  # the kinds that are loaded or being loaded
         self.demo_step = 0  # the number of the last hint of its guide
+        self.shows_syntax = False  # Flows lists the text of each flow, and not its meaning
         self.command_history = InputHistory("commands", most=self.settings.history_lines)
         self.trace_history = InputHistory("traces", most=self.settings.history_lines)
         self.save_folder = home_path()  # where the last file was saved

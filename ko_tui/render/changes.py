@@ -26,7 +26,7 @@ def render_changes(result: ChangesResult, query: Changes, page: Page) -> list[Li
     """Return the output of the command ``changes``: each change, then the notes."""
     lines = [change_line(change, result.now) for change in result.change_set.listed]
     if not lines:
-        lines.append([(tr("No changes."), "good")])
+        lines.append([(tr("No changes."), "")])
     return [*lines, BLANK, *text_lines(*change_notes(result.change_set, result.log, result.now), tone="dim")]
 
 

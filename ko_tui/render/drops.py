@@ -222,7 +222,7 @@ def _rule_name(drops: RuleDrops) -> str:
 def _title_lines(rule: str, owner: str) -> list[Line]:
     lines = text_lines(rule, tone="strong")
     if owner not in rule:
-        lines.append([(one_line(owner), "accent")])
+        lines.append([(one_line(owner), "name")])
     return lines
 
 

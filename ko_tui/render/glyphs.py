@@ -25,6 +25,7 @@ class Glyphs(NamedTuple):
     crumb: str = "›"
     open: str = "▾"
     closed: str = "▸"
+    bar: str = "■"
     bullet: str = "•"
     diamond: str = "◆"
     line: str = "─"
@@ -42,7 +43,7 @@ UNICODE = Glyphs()
 ASCII = Glyphs(
     diamond="#", allowed=">", blocked="/",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
-    bullet="*", line="-", down="|", corner="`", tee="|", right_tee="|",
+    bar="#", bullet="*", line="-", down="|", corner="`", tee="|", right_tee="|",
     alike="=", left="<-", filled="@", dashed=":",
     head=">", ellipsis="..", spark="_.-=+*#@",
 )  # fmt: skip

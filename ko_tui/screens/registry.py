@@ -32,6 +32,8 @@ _SCREENS = _MODE_SCREENS | {
     "trace result": "trace.result:TraceScreen",
     "logical flows": "flows.logical:FlowsScreen",
     "node flows": "flows.openflow:NodeFlowsScreen",
+    "register map": "flows.register_map:RegisterMapScreen",
+    "network": "status.network:NetworkScreen",
     "text": "frame.text:TextScreen",
     "object": "frame.object_screen:ObjectScreen",
     "output": "frame.output:OutputScreen",

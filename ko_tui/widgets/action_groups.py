@@ -8,6 +8,7 @@ from ko_tui.widgets.menu import Action, ActionGroup
 from ko_tui.widgets.shortcuts import Shortcut
 
 FIRST_ACTIONS = 7
+MIN_FIRST_ACTIONS = 4
 _KEYS = {
     ActionGroup.CHECK: ("TRACE", "TRACE_TO", "WHY", "PROBE", "EDIT", "SWAP", "FORK"),
     ActionGroup.INSPECT: ("LOGICAL_FLOWS", "OPENFLOW", "LOGS", "OBJECT"),
@@ -20,10 +21,12 @@ _BY_COMMAND = dict.fromkeys(("app.copy", "app.save", "app.raw", "app.exact"), Ac
 def split_actions(actions: Iterable[Action]) -> tuple[list[Action], list[Action]]:
     """Return the actions that a card starts with, and the others. Both lists are sorted into groups.
 
-    It starts with the first seven, and with rare ones only if there are too few others. A single other one is added.
+    A short card has them all. Any other starts with at most seven, and with rare ones only if it has few others.
     """
     ranked = sorted(_with_groups(actions), key=lambda action: action.is_rare)
-    count = FIRST_ACTIONS if len(ranked) > FIRST_ACTIONS + 1 else len(ranked)
+    count = len(ranked)
+    if count > FIRST_ACTIONS + 1:
+        count = min(FIRST_ACTIONS, max(MIN_FIRST_ACTIONS, sum(not action.is_rare for action in ranked)))
     return _grouped(ranked[:count]), _grouped(ranked[count:], ActionGroup)
 
 

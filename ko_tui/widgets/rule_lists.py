@@ -4,45 +4,36 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from itertools import groupby
-from math import inf
 from typing import Any
 
-from msgspec.structs import replace
 from textual import events
 from textual.message import Message
 from textual.strip import Strip
 
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.ovn.output.dump_flows import Traffic
-from ko_tui.render.cells import share_rows
+from ko_tui.render.flows.clauses import GAP
 from ko_tui.render.flows.layout import PRIORITY, RuleLayout, rule_layout
-from ko_tui.render.flows.outline import Outline, listed_groups, unfolded_groups
-from ko_tui.render.flows.rows import Position, TableRows
-from ko_tui.render.flows.tables import RuleRenderer, counter_headings, table_row
+from ko_tui.render.flows.outline import Outline, listed_groups, spare_lines, unfolded_groups
+from ko_tui.render.flows.rows import Position, RuleRow, TableRows, as_source
+from ko_tui.render.flows.table_list import TableColumns, TableGroup, grouped_tables
+from ko_tui.render.flows.tables import RuleRenderer
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
-from ko_tui.texts.i18n import N_, plural, tr
+from ko_tui.texts.i18n import plural, tr
 from ko_tui.widgets.line_view import LineView
-from ko_tui.widgets.wrapping_view import WrappingView
+from ko_tui.widgets.tall_rows import TallRowView
 
-NEARBY_ROWS = 50  # on each side of the cursor: they decide the widths of the columns
+NEARBY_ROWS = 50  # on each side of the cursor: their owners are looked up
+SAMPLE_ROWS = 20  # on each side of the row where the cursor starts: they decide the columns
+MAX_ROW_LINES = 8  # the card has the rest, such as the ports of a flood
+BORDER_CELLS = 2
 NO_TABLE = RuleTable[Any]("", 0, "", (), 0)
-HEADINGS = {
-    "ingress": N_("INGRESS"),
-    "egress": N_("EGRESS"),
-    "node": N_("NODE"),
-    "ls_in": N_("SWITCH INGRESS"),
-    "ls_out": N_("SWITCH EGRESS"),
-    "lr_in": N_("ROUTER INGRESS"),
-    "lr_out": N_("ROUTER EGRESS"),
-    "output": N_("OUTPUT AND LOOKUPS"),
-}
 
 
 class PaneList(LineView):
-    """One of two lists side by side. Left and right move the focus between them."""
+    """One of the two lists. The browser decides what left and right do."""
 
     @dataclass
     class Sideways(Message):
@@ -55,37 +46,35 @@ class PaneList(LineView):
 
 
 class TableList(PaneList):
-    """Tables below the headings of their pipelines."""
+    """Tables below the headings of their groups."""
+
+    header_rows = 1
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
-        self.entries: list[str | RuleTable[Any]] = []
-        self._count_width = 0
-        self._counters: list[str] = []
+        self.entries: list[TableGroup | RuleTable[Any]] = []
+        self._tables: Sequence[RuleTable[Any]] = ()
+        self._columns: dict[int, TableColumns] = {}  # by the width of the list
 
-    def show(self, tables: Sequence[RuleTable[Any]], stage: str) -> None:
+    def show(self, tables: Sequence[RuleTable[Any]], stage: str, *, by_purpose: bool) -> None:
         """Show these tables, with the cursor on ``stage`` or else on the first."""
-        self.entries = []
-        for pipeline, group in groupby(tables, key=lambda table: table.pipeline):
-            self.entries += [tr(HEADINGS[pipeline]), *group]
-        self._count_width = max((len(f"{table.count:,}") for table in tables), default=0)
-        self._counters = [
-            name for name in ("packets", "drops") if any(getattr(table, name) is not None for table in tables)
-        ]
-        self.header_rows = int(bool(self._counters))
+        self._tables = tables
+        self._columns = {}
+        self.entries = list(grouped_tables(tables, by_purpose=by_purpose))
         stages = [entry.stage if isinstance(entry, RuleTable) else None for entry in self.entries]
         self.lines_changed(cursor=stages.index(stage) if stage in stages else 1)
 
     @property
-    def current(self) -> str | RuleTable[Any]:
-        """Return what is under the cursor; "" in an empty list."""
-        return self.entries[self.cursor] if self.cursor < len(self.entries) else ""
+    def current(self) -> RuleTable[Any] | None:
+        """The table under the cursor."""
+        entry = self.entries[self.cursor] if self.cursor < len(self.entries) else None
+        return entry if isinstance(entry, RuleTable) else None
 
     def line_count(self) -> int:
         return len(self.entries)
 
     def selectable(self, index: int) -> bool:
-        return not isinstance(self.entries[index], str)
+        return isinstance(self.entries[index], RuleTable)
 
     def keep_cursor_in_sight(self) -> None:
         super().keep_cursor_in_sight()
@@ -94,17 +83,22 @@ class TableList(PaneList):
 
     def line(self, index: int) -> Line:
         entry = self.entries[index]
-        width = self.scrollable_content_region.width
-        if isinstance(entry, str):
-            return [(entry, "head")]
-        return table_row(entry, width, count_width=self._count_width, counters=self._counters)
+        if isinstance(entry, TableGroup):
+            return entry.line(self.scrollable_content_region.width)
+        return self._fitted_columns().row(entry)
 
     def header(self, row: int) -> Line:
-        return counter_headings(self._counters, self.scrollable_content_region.width)
+        return self._fitted_columns().heading()
+
+    def _fitted_columns(self) -> TableColumns:
+        width = self.scrollable_content_region.width
+        if width not in self._columns:
+            self._columns[width] = TableColumns(self._tables, width)
+        return self._columns[width]
 
 
-class RuleList[R](PaneList, WrappingView):
-    """The rules of a table in columns. What does not fit in ``room`` rows is folded, unless ``shows_all`` is set.
+class RuleList[R](PaneList, TallRowView):
+    """The rules of a table, each whole. What does not fit in ``room`` lines is folded, unless ``shows_all`` is set.
 
     Similar rules fold into their group. With ``folds_idle``, the rules without packets fold into one row.
     """
@@ -119,12 +113,14 @@ class RuleList[R](PaneList, WrappingView):
         self.renderer = renderer
         self.room = 0
         self.shows_all = False
+        self.shows_syntax = False  # the text of the flows, in place of words
         self.folds_idle = False
         self.table: RuleTable[R] = NO_TABLE
         self.contents = Outline(NO_TABLE, (), ())
         self._rows = TableRows[R]((), renderer.row)
         self._columns: RuleLayout | None = None
-        self._blocks: dict[int, RuleLayout] = {}  # the same columns, with the cuts for each NEARBY_ROWS rows
+        self._lines: dict[Position, Sequence[Line]] = {}
+        self._laid_out_for = 0  # a width
         self._has_rates = False  # the column stays, once a flow of the table was hit
         self._empty = ""  # shown in place of rules
         self._hit: dict[int, Traffic] = {}  # by the index of each group that has packets
@@ -136,6 +132,8 @@ class RuleList[R](PaneList, WrappingView):
         is_same = _shape(table) == _shape(self.table)
         self.table = table
         self._rows = TableRows(table.groups, self.renderer.row)
+        self._columns = None
+        self._lines = {}
         self._empty = empty
         traffic = enumerate(self.renderer.traffic(group.rules) for group in table.groups)
         self._hit = {index: each for index, each in traffic if each and each.packets}
@@ -162,12 +160,11 @@ class RuleList[R](PaneList, WrappingView):
     def fold(self, selected: Position | None) -> None:
         """Fold what has no room, and put the cursor on ``selected``, which stays listed; None is the last row."""
         table = self.table
-        room = inf if self.shows_all else self.room
         listed: Sequence[int] = range(len(table.groups))
         if listed and self.folds_idle and not self.shows_all:
             needed = {*self._hit, *table.taken, *([selected.group] if selected else ())}
-            listed = listed_groups(table, needed, self.room)
-        unfolded = unfolded_groups(table, room - len(table.groups)) ^ self._toggled
+            listed = listed_groups(table, needed, self.room, self._height)
+        unfolded = unfolded_groups(table, None if self.shows_all else self.room, self._height) ^ self._toggled
         self.contents = Outline(table, listed, unfolded)
         self.lines_changed(cursor=self.contents.row(selected))
 
@@ -203,7 +200,10 @@ class RuleList[R](PaneList, WrappingView):
         """Unfold or fold a group, and scroll so that its rules are visible."""
         self._toggled ^= {group}
         self.fold(Position(group))
-        if self.contents.row(Position(group, len(self.selected) - 1)) >= self.scroll_y + self.page:
+        if (
+            self._first_row(self.contents.row(Position(group, len(self.selected) - 1)), self.page)
+            > self.scroll_y
+        ):
             self.scroll_to(y=self.cursor, animate=False, force=True)
 
     def toggle_all(self) -> None:
@@ -218,39 +218,45 @@ class RuleList[R](PaneList, WrappingView):
     def _rule_layout(self) -> RuleLayout:
         if self._columns is None:
             self._has_rates = self._has_rates or any(each.per_second for each in self._hit.values())
-            self._columns = rule_layout(
-                list(map(self._rows.row, self._nearby(self.cursor))), self._width, has_rates=self._has_rates
-            )
+            first = self._first_position().group
+            sample = range(len(self.table.groups))[max(0, first - SAMPLE_ROWS) : first + SAMPLE_ROWS]
+            members = (Position(index, 0) for index in sample if self.table.groups[index].examples)
+            rows = list(map(self._row, (*map(Position, sample), *members)))
+            self._columns = rule_layout(rows, self._width, has_rates=self._has_rates)
         return self._columns
 
-    def _layout_at(self, row: int) -> RuleLayout:
-        block = row // NEARBY_ROWS
-        if block not in self._blocks:
-            rows = self._nearby(block * NEARBY_ROWS + NEARBY_ROWS // 2)
-            self._blocks[block] = self._rule_layout().for_rows(list(map(self._rows.row, rows)))
-        return self._blocks[block]
+    def _row(self, position: Position) -> RuleRow:
+        row = self._rows.row(position)
+        rules = self._rows.rules(position)
+        return as_source(row, self.renderer.source(rules[0]), len(rules)) if self.shows_syntax else row
 
     def header(self, row: int) -> Line:
         return self._rule_layout().heading() if self._rows.groups else ()
 
     def wanted_height(self) -> int:
-        """Return the lines in which all rows are whole. A list that fills its room has one for each."""
-        count = len(self.contents)
-        return sum(self._heights()) if count < self.room else count
+        """Return the lines that all rows need, or one more than the room if they do not fit."""
+        positions = filter(None, map(self.contents.position, range(len(self.contents))))
+        return self.room - spare_lines(positions, self.room - bool(self.contents.folded), self._height)
 
-    def _heights(self) -> list[int]:
-        positions = map(self.contents.position, range(len(self.contents)))
-        return [self._rule_layout().height(self._rows.row(each)) if each else 1 for each in positions]
+    def _height(self, position: Position) -> int:
+        return len(self._rule_lines(position))
 
-    def wrapped_lines(self, available: int) -> list[tuple[int, Line]]:
-        heights = share_rows(self._heights(), available) if len(self.contents) < available else ()
-        return [(row, line) for row, height in enumerate(heights) for line in self._lines(row, height)]
+    def _rule_lines(self, position: Position) -> Sequence[Line]:
+        """Return the lines of a row with its counts, but without the sign of a group."""
+        if position not in self._lines:
+            layout = self._rule_layout()
+            first, *others = layout.lines(self._row(position))
+            most = max(2, min(MAX_ROW_LINES, self.room)) - 1
+            if len(others) > most:
+                more = tr("{count:,} more lines: press Enter", count=len(others) - most + 1)
+                others[most - 1 :] = [[(" " * (PRIORITY + 2 * GAP) + more, "dim")]]
+            if self.renderer.is_counted:
+                first = [*first, *layout.counts(self.renderer.traffic(self._rows.rules(position)))]
+            self._lines[position] = [first, *others]
+        return self._lines[position]
 
-    def line(self, index: int) -> Line:
-        return self._lines(index, 1)[0]
-
-    def _lines(self, index: int, height: int) -> list[Line]:
-        position = self.contents.position(index)
+    def row_lines(self, row: int) -> Sequence[Line]:
+        position = self.contents.position(row)
         if position is None:
             text = plural(
                 self.contents.folded,
@@ -258,31 +264,35 @@ class RuleList[R](PaneList, WrappingView):
                 "{count:,} more rules, without packets",
             )
             return [[(f"{'':{PRIORITY}}{glyphs().closed} ", "accent"), (text, "dim")]]
-        row = self._rows.row(position)
+        lines = self._rule_lines(position)
         if position.member is None and self._rows.groups[position.group].examples:
             sign = glyphs().open if position.group in self.contents.unfolded else glyphs().closed
-            row = replace(row, sign=(sign, "accent"))
-        layout = self._layout_at(index)
-        counts = (
-            layout.counts(self.renderer.traffic(self._rows.rules(position)))
-            if self.renderer.is_counted
-            else ()
-        )
-        first, *others = layout.lines(row, height)
-        return [[*first, *counts], *others]
+            priority, _, *rest = lines[0]
+            return [[priority, (sign, "accent"), *rest], *lines[1:]]
+        return lines
 
     @property
     def _width(self) -> int:
-        return max(1, self.size.width - self.styles.scrollbar_size_vertical)
+        """The cells of a row. While the list is hidden, those that it will have by itself."""
+        width = self.size.width or self.app.size.width - BORDER_CELLS
+        return max(1, width - self.styles.scrollbar_size_vertical)
 
-    def lines_changed(self, *, cursor: int | None = None) -> None:
+    def lay_out(self) -> None:
+        """Make the rows again, after a change of the size, the room or the syntax."""
         self._columns = None
-        self._blocks = {}
-        super().lines_changed(cursor=cursor)
+        self._lines = {}
+        self.fold(self.position)
 
     def on_resize(self, _: events.Resize) -> None:
-        self.lines_changed()
-        self.post_message(self.Resized())
+        if self._laid_out_for == self._width:
+            self.lines_changed()
+        else:
+            self._laid_out_for = self._width
+            self.lay_out()
+            self.post_message(self.Resized())
+
+    def on_show(self) -> None:
+        self.lines_changed()  # it gets no Resize if it returns in the same size
 
     def render_line(self, y: int) -> Strip:
         message = () if self._rows.groups else wrapped(tr(self._empty), self._width)

@@ -58,9 +58,11 @@ class Shortcut(Enum):
     PROBE = "p", N_("Try the connection"), N_("probe")
     FILTER = "slash", N_("Filter or find"), N_("/filter")
     LOGICAL_FLOWS = "P", N_("Show its logical flows"), N_("flows")
+    SYNTAX = "s", N_("Show flows in OVN's syntax, or in words"), N_("syntax")
     PROBLEMS = "exclamation_mark", N_("Show problems or drops"), N_("problems")
     UNFOLD = "z", N_("Unfold or fold"), N_("unfold")
     OPENFLOW = "F", N_("Show its OpenFlow flows"), N_("OpenFlow")
+    REGISTERS = "R", N_("Show the register map"), N_("registers")
     LOGS = "L", N_("Follow its logs"), N_("logs")
     OBJECT = "o", N_("Show its object as YAML"), "YAML"
     ALL_FIELDS = "alt+a", N_("Show or hide all fields"), N_("all fields")

@@ -2,19 +2,13 @@
 
 from __future__ import annotations
 
-from bisect import bisect
-from collections.abc import Callable, Sequence
-from itertools import accumulate
-
 from rich.segment import Segment
-from textual import events
 from textual.strip import Strip
 from textual.widget import Widget
 
 from ko_tui.render.glyphs import adapt_glyphs
-from ko_tui.render.lines import Line
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
-from ko_tui.widgets.text_view import TextView
+from ko_tui.widgets.block_list import BlockList
 
 
 class StatusBanner(Widget):
@@ -38,58 +32,19 @@ class StatusBanner(Widget):
         return Strip([Segment(text, self.rich_style)]).adjust_cell_length(width, self.rich_style)
 
 
-class BlockList[T](TextView):
-    """A block of lines for each item. ``draw`` is called for a new size. The selected block is kept in sight."""
+class StatusList[T](BlockList[T]):
+    """One of two lists side by side. While both are shown, left and right move the focus between them."""
 
-    opens_with_right = True
-    items: Sequence[T] = ()
-    block = 0  # the number of the selected item
-    _starts: Sequence[int] = ()
+    left: Widget | None = None
+    right: Widget | None = None
 
-    def __init__(self, draw: Callable[[], None]) -> None:
-        super().__init__()
-        self.draw = draw
+    def action_shift(self, columns: int) -> None:
+        neighbour = self.right if columns > 0 else self.left
+        if neighbour is not None and neighbour.size:
+            self.screen.set_focus(neighbour)
+        else:
+            super().action_shift(columns)
 
     @property
-    def selected(self) -> T | None:
-        """The item under the cursor."""
-        return self.items[self.block] if self.items else None
-
-    def on_resize(self, _: events.Resize) -> None:
-        self.draw()
-
-    def show_blocks(self, blocks: Sequence[tuple[T, Sequence[Line]]]) -> None:
-        """Show each item with its lines."""
-        self.items = [item for item, _ in blocks]
-        *self._starts, _ = 0, *accumulate(len(lines) for _, lines in blocks)
-        top = round(self.scroll_y)
-        if (rows := [line for _, lines in blocks for line in lines]) != self.lines:
-            self.show_lines(rows, stay=True)
-        self.select(self.block, top)
-
-    def select(self, block: int, top: int | None = None) -> None:
-        """Select an item by its number. Scroll from the line ``top``, by default the present one, to all its lines."""
-        self.block = max(0, min(block, len(self.items) - 1))
-        if self.items:
-            start, end, *_ = *self._starts[self.block :], len(self.texts)
-            self.cursor = start
-            top = round(self.scroll_y) if top is None else top
-            self.scroll_to(y=min(start, max(top, end - self.page)), animate=False, force=True)
-
-    def block_text(self) -> str:
-        """Return the lines of the selected item as one."""
-        start, end, *_ = *self._starts[self.block :], len(self.texts), 0
-        return " ".join(text.strip() for text in self.texts[start:end])
-
-    def selectable(self, index: int) -> bool:
-        return not self._starts or index in self._starts
-
-    def move_to(self, index: int, *, step: int = 1) -> None:
-        """Select the block with a line. A step forward within the selected block leads to the next one."""
-        block = bisect(self._starts, index) - 1
-        if block == self.block and index > self.cursor and step > 0:
-            block += 1
-        self.select(block)
-
-    def keep_cursor_in_sight(self) -> None:
-        """Leave the scrolling to :meth:`select`."""
+    def shows_cursor(self) -> bool:
+        return self.left is None or self.has_focus

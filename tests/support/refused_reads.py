@@ -28,7 +28,7 @@ from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import KoError
-from ko_tui.render.status.cluster_rows import node_notes
+from ko_tui.render.status.cluster_rows import signed_nodes
 from ko_tui.render.status.summary import figures, headline_line
 from tests.support.changed_rows import ChangedCluster
 from tests.support.problem_examples import Example
@@ -105,7 +105,7 @@ def _status_ticks(status: StatusResult, before: StatusResult, way: str) -> Itera
 
 def _node_ticks(status: StatusResult, node: str) -> Iterator[str]:
     health = status.health
-    if any(name == node and sign[1] == "good" for name, sign, _ in node_notes(health)):
+    if any(chassis.node == node and sign[1] == "good" for chassis, sign in signed_nodes(health)):
         yield "sign of the node"
     if any(figure.label == "nodes" and figure.state == "ok" for figure in figures(health)):
         yield "count of the nodes"

@@ -1,145 +1,106 @@
-"""The columns that logical flows and OpenFlow share: priority, match, action, owner, packets and rate."""
+"""The rows of logical flows and OpenFlow: priority, match, action, owner, packets and rate.
+
+No cell is cut. One that is too long for its column moves the next to the right, or to the next line.
+"""
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Hashable, Iterable, Mapping, Sequence
-from itertools import chain, repeat
-from statistics import median_high
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from rich.cells import cell_len
 
 from ko_tui.ovn.output.dump_flows import Traffic
-from ko_tui.render.flows.cuts import distinct_cuts
+from ko_tui.render.flows.clauses import GAP, ClauseLines, Clauses, line_cells
 from ko_tui.render.flows.rows import RuleRow
 from ko_tui.render.flows.traffic import packets_text, rate_text
-from ko_tui.render.folding import wrapped
-from ko_tui.render.glyphs import adapt_glyphs
-from ko_tui.render.lines import Line, Piece, Tone, cut, padded
+from ko_tui.render.glyphs import adapt_glyphs, glyphs
+from ko_tui.render.lines import Line, Piece, padded
 from ko_tui.texts.i18n import tr
-from ko_tui.util.escaping import one_line
 
 # In cells.
-GAP = 2
 PRIORITY = 5
-PACKETS = 7
+PACKETS = 8
 RATE = 7
-MIN_TEXT = 10
-WHOLE_ACTION = 38  # a wide list does not cut actions up to this width, such as a reply with its MAC
-ACTION_FROM = 50
-ALL_COLUMNS_FROM = 70
-OWNER_FROM = 100
+MIN_MATCH = 16
+SLACK = 4  # by which the column of the actions grows for an unusually long one
+RATE_FROM = 60
+OWNER_FROM = 90
 
 
 class RuleLayout(NamedTuple):
-    """The width of each column with its gap; 0 hides it."""
+    """The ``room`` for the texts of a row, the cells in it where actions and owners begin, and the width of rates.
 
-    match: int
+    Without a column for the owners, ``owner`` is 0.
+    """
+
+    room: int
     action: int
     owner: int
     rate: int
-    cuts: Mapping[tuple[Hashable, str], str] = {}  # by the peers of a cell, and its text
-
-    def for_rows(self, rows: Sequence[RuleRow]) -> RuleLayout:
-        """Return the layout in which these rows look different, and a match keeps the owner that it names."""
-        columns = defaultdict[tuple[Hashable, int], set[str]](set)
-        for row in rows:
-            for text, width, _, peers in self._cells(row):
-                columns[peers, width].add(text)
-        named = {_shown(row.when) for row in rows if row.owner and row.when.endswith(row.owner)}
-        cuts = {
-            (peers, text): short
-            for (peers, width), texts in columns.items()
-            if width
-            for text, short in distinct_cuts(texts, width - GAP, () if self.owner else named).items()
-        }
-        return self._replace(cuts=cuts)
 
     def heading(self) -> Line:
-        first = _right(tr("PRIO"), PRIORITY)
-        titles = ((tr("MATCH"), self.match), (tr("ACTION"), self.action), (tr("OWNER"), self.owner))
-        middle = "".join(padded(title, width) for title, width in titles if width)
-        return [(f"{first}  {middle}{_right(tr('PACKETS'), PACKETS)}{_right(tr('RATE'), self.rate)}", "dim")]
+        titles = padded(tr("MATCH"), self.action) + tr("ACTION")
+        if self.owner:
+            titles = padded(f"{titles} ", self.owner) + tr("OWNER")
+        counts = _right(tr("PACKETS"), PACKETS) + _right(tr("RATE"), self.rate)
+        return [(f"{_right(tr('PRIO'), PRIORITY)}  {padded(titles, self.room)}{counts}", "dim")]
 
-    def height(self, row: RuleRow) -> int:
-        """Return the lines in which no cell of a row is cut."""
-        return max(len(_cell_lines(text, width)) for text, width, *_ in self._cells(row))
-
-    def lines(self, row: RuleRow, height: int = 1) -> list[Line]:
-        """Return a row up to its counts, in ``height`` lines."""
+    def lines(self, row: RuleRow) -> list[Line]:
+        """Return the lines of a row. The first is padded up to its counts."""
+        text = ClauseLines(self.room)
+        text.add(Clauses(row.when, "", row.syntax and row.syntax[0]))
+        first, *others = Clauses(row.action, row.tone, row.syntax and row.syntax[1])
+        text.add([[(adapt_glyphs(f"{glyphs().arrow} "), "dim"), *first], *others], self.action)
+        is_repeated = row.owner in row.when and self.owner + cell_len(row.owner) > self.room
+        if row.warning or (row.owner and self.owner and not is_repeated):
+            text.add(Clauses(row.owner, "warn" if row.warning else "dim"), self.owner)
+        if row.note:
+            text.add(Clauses(row.note, "dim"))
+        top, *below = text.lines
+        if line_cells(top) > self.room:  # by the space after a clause
+            top[-1] = top[-1][0].rstrip(), top[-1][1]
         priority = "" if row.priority is None else str(row.priority)
-        lines: list[list[Piece]] = [[(_right(priority, PRIORITY), "dim"), row.sign, (" ", "")]]
-        lines += ([(" " * (PRIORITY + GAP), "")] for _ in range(1, height))
-        for text, width, tone, peers in self._cells(row):
-            texts = [self.cuts.get((peers, text), text)]
-            if height > 1:
-                texts = _cell_lines(text, width)
-                texts[height - 1 :] = [cut(" ".join(texts[height - 1 :]), width - GAP, middle=True)]
-            for line, part in zip(lines, chain(texts, repeat("")), strict=False):
-                line.append((_cell(part, width), tone))
-        return list(lines)
-
-    def _cells(self, row: RuleRow) -> list[tuple[str, int, Tone, Hashable]]:
-        """Return the text, width and tone of each cell, and its peers: a key of the rows that are equal before it."""
-        peers = row.priority, row.group
+        rest: Piece = (" " * (self.room - line_cells(top)), "")
         return [
-            (_shown(row.when), self.match, "", peers),
-            (_shown(row.action), self.action, row.tone, (peers, row.when)),
-            (_shown(row.owner), self.owner, "warn" if row.warning else "dim", (peers, row.when, row.action)),
+            [(_right(priority, PRIORITY), "dim"), row.sign, (" ", ""), *top, rest],
+            *([(" " * (PRIORITY + GAP), ""), *line] for line in below),
         ]
 
     def counts(self, traffic: Traffic | None) -> Line:
         """Return the last two cells of a row. Those of a flow that is being hit stand out."""
         packets = _right(packets_text(traffic), PACKETS)
         if traffic and traffic.per_second:
-            return [(packets + _right(rate_text(traffic.per_second), self.rate), "accent")]
+            return [(packets + _right(rate_text(traffic.per_second), self.rate), "strong")]
         return [(packets, "" if traffic and traffic.packets else "dim")]
 
 
 def rule_layout(rows: Sequence[RuleRow], width: int, *, has_rates: bool) -> RuleLayout:
-    """Return the layout of these rows in ``width`` cells.
+    """Return the layout in which most of these rows keep to the columns, in ``width`` cells.
 
-    Where room is short, owners are shown beside short actions, such as verdicts, or in the cells that are left over.
+    Owners have a column unless the matches name them all. In a narrow list, most rows must also have room for it.
     """
-    rate = RATE if has_rates and width >= ALL_COLUMNS_FROM else 0
-    usual_action = median_high([cell_len(row.action) for row in rows] or [0])
-    match = max(MIN_TEXT, _longest(row.when for row in rows) + GAP)
-    room = width - PRIORITY - GAP - PACKETS - rate
-    has_owners = width >= (ALL_COLUMNS_FROM if usual_action <= MIN_TEXT else OWNER_FROM)
-    has_warnings = width >= ALL_COLUMNS_FROM and any(row.warning for row in rows)
-    available = room if has_owners or has_warnings else room - match - usual_action - GAP
-    is_named = width < OWNER_FROM and all(row.owner in row.when for row in rows)
-    owner = 0 if is_named else _owner_width(rows, min(width // 5 - 1, available))
-    room = max(2 * MIN_TEXT, room - owner)
-    share = MIN_TEXT + GAP if usual_action <= MIN_TEXT else room * 9 // 20
-    wanted = max(MIN_TEXT, _longest(row.action for row in rows) + GAP)
-    if wanted <= (WHOLE_ACTION if width >= OWNER_FROM else room * 11 // 20):
-        share = wanted
-    action = min(wanted, max(room - match, share)) if width >= ACTION_FROM else 0
-    return RuleLayout(room - action, action, owner, rate)
+    rate = RATE if has_rates and width >= RATE_FROM else 0
+    room = max(MIN_MATCH, width - PRIORITY - GAP - PACKETS - rate)
+    matches = [cell_len(row.when) for row in rows]
+    actions = [cell_len(f"{glyphs().arrow} {row.action}") for row in rows]
+    limit = _usual(actions) + SLACK
+    action = max(cell_len(tr("ACTION")), *(size for size in (0, *actions) if size <= limit))
+    owner = _usual(cell_len(row.owner) for row in rows if row.owner not in row.when)
+    owner = owner and max(owner, cell_len(tr("OWNER"))) + GAP
+    is_crowded = _usual(matches, share=0.5) + GAP + action + owner > room
+    if (width < OWNER_FROM and is_crowded) or MIN_MATCH + action + owner > room:
+        owner = 0
+    start = min(max(matches, default=0) + GAP, room - action - owner)
+    start = max(start, min(MIN_MATCH, room // 2))
+    return RuleLayout(room, start, owner and room - owner + GAP, rate)
 
 
-def _owner_width(rows: Sequence[RuleRow], most: int) -> int:
-    longest = _longest(row.owner for row in rows)
-    return min(most, max(MIN_TEXT, longest + GAP)) if longest and most >= MIN_TEXT else 0
-
-
-def _longest(texts: Iterable[str]) -> int:
-    return max(map(cell_len, texts), default=0)
+def _usual(sizes: Iterable[int], share: float = 0.8) -> int:
+    """Return the size that this ``share`` of the sizes does not exceed; 0 if there are none."""
+    ordered = sorted(sizes)
+    return ordered[int(len(ordered) * share)] if ordered else 0
 
 
 def _right(text: str, width: int) -> str:
     return " " * (width - cell_len(text)) + text if width else ""
-
-
-def _shown(text: str) -> str:
-    return adapt_glyphs(one_line(text))
-
-
-def _cell(text: str, width: int) -> str:
-    return padded(cut(text, width - GAP), width) if width else ""
-
-
-def _cell_lines(text: str, width: int) -> list[str]:
-    return wrapped(text, width - GAP) if width and text else [""]

@@ -28,7 +28,7 @@ def flow_lines(flow: ExplainedFlow, everything: bool = False) -> list[Line]:
         (f"{'' if flow.table is None else flow.table:>2} ", "dim"),
         (one_line(flow.stage), "name"),
         (f"  {visible(flow.title)}", "strong"),
-        (f"  {one_line(location)}" if location else "", "accent"),
+        (f"  {one_line(location)}" if location else "", "name"),
         (f"  {priority}" if priority else "", "dim"),
     ]
     lines = [heading, *rule_lines(flow)]
@@ -50,7 +50,7 @@ def rule_lines(rule: ExplainedStage | ExplainedFlow) -> list[Line]:
     lines = clause_lines([rule.match] if rule.match is not None else [], f"     {tr('if')} ")
     lines += clause_lines(actions, f"     {tr('then')} ")
     if rule.use:
-        lines.append([(f"     {tr('used for')} ", "dim"), (visible(rule.use), "good")])
+        lines.append([(f"     {tr('used for')} ", "dim"), (visible(rule.use), "")])
     return lines
 
 

@@ -11,7 +11,7 @@ from ko_tui.backend.model.facts.drop_counters import can_drop, is_foreign_drop
 from ko_tui.backend.model.flows.openflow import NodeFlows
 from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.backend.model.flows.owners import FlowOwners
-from ko_tui.backend.model.flows.pipeline import names_by_datapath, names_in_flows
+from ko_tui.backend.model.flows.pipeline import RuleTable, names_by_datapath, names_in_flows
 from ko_tui.ovn.explain.flow_values import openflow_value
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
@@ -27,24 +27,24 @@ from ko_tui.ovn.output.listings import OpenFlowGroup
 from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.ovn.versions import DEFAULT
+from ko_tui.render.flows.clauses import Clauses
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.match_summary import match_conditions
-from ko_tui.render.flows.rows import Condition, RuleRow, as_loss
-from ko_tui.render.flows.tables import Card, dotted
+from ko_tui.render.flows.rows import Condition, FlowSource, RuleRow, as_loss
+from ko_tui.render.flows.tables import Card
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.trace.rail import table_name
 from ko_tui.render.trace.stage_card import register_pieces
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import N_, plural, tr, tr_in
-from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 
 FIRST_MULTICAST_KEY = 0x8000  # ovn-sb(5), Multicast_Group
 MAX_PHRASES = 8  # of the actions in a row; a flood has one for each port
 _ENTERS = regex(r"load:(0x[\da-f]+)->OXM_OF_METADATA\[\],load:(0x[\da-f]+)->NXM_NX_REG14\[\]")
 _IN_PORT = regex(r"\bin_port=(\d+)")
+_GOES_ON = regex(r"resubmit\(,\d+\)")
 _CLEARS_VERDICT = "load:0->OXM_OF_PKT_REG4"
 _FROM_TUNNEL = "move:NXM_NX_TUN_ID"
 _BOOKKEEPING = regex(r"(?:push|pop|move):|.*->(?:NXM_NX_REG1[123]|NXM_NX_TUN|tun_|NXM_OF_IN_PORT)[^()]*$")
@@ -107,7 +107,7 @@ class OpenFlowRules:
         verdict = _VERDICTS[bit[1]] if bit else ""
         if verdict:
             action = text_for(f"effect.general.{verdict}")
-        row = self._with_origin(RuleRow(flow.priority, conditions, action, general, "name"), flow)
+        row = self._with_origin(RuleRow(flow.priority, conditions, action, general), flow)
         if not self.drops(rate):
             return row
         if blocks_by_policy(stage) or flow.actions == "drop":
@@ -120,10 +120,18 @@ class OpenFlowRules:
     def drops(self, rate: Rate) -> bool:
         return can_drop(rate.flow, self.dump.version or DEFAULT)
 
-    def heading(self, rate: Rate) -> str:
+    def source(self, rate: Rate) -> FlowSource:
         flow = rate.flow
-        table = tr("table {table}", table=flow.table)
-        return dotted(table, priority_label(flow.priority), flow.cookie)
+        return FlowSource(flow.match or "*", flow.actions, ("openflow", "openflow"))
+
+    def example(self, table: RuleTable[Rate]) -> Rate | None:
+        """Return the flow with the most packets, of those that do more than go to another table."""
+        acting = (rate for rate in table.rules if not _GOES_ON.fullmatch(rate.flow.actions))
+        return max(acting, key=lambda rate: rate.flow.packets or 0, default=None)
+
+    def heading(self, rate: Rate) -> list[str]:
+        flow = rate.flow
+        return [priority_label(flow.priority), flow.cookie and f"cookie {flow.cookie}"]
 
     def card(self, rate: Rate) -> Card:
         flow = rate.flow
@@ -145,8 +153,8 @@ class OpenFlowRules:
                 ", {bytes:,} bytes in {duration:,.0f} s", bytes=flow.bytes or 0, duration=flow.duration
             )
         return {
-            tr("Match"): [highlight(one_line(flow.match or tr("any packet")), "openflow")],
-            tr("Action"): [highlight(one_line(flow.actions), "openflow")],
+            tr("Match"): Clauses(flow.match or tr("any packet"), syntax="openflow"),
+            tr("Action"): Clauses(flow.actions, syntax="openflow"),
             tr("Group"): text_lines(*self._backend_names(flow)),
             tr("Sets"): _register_items(loaded, context),
             tr("Reads"): _register_items(tested, context.for_reads()),
@@ -274,7 +282,7 @@ class OpenFlowRules:
             return tr("to {peer}", peer=port), tr("each to its port")
         register = register_value(name, value, context)
         if register.title == name:
-            return f"{name} = {value}", f"{name} = …"
+            return f"{name} = {value}", tr("sets {name}", name=name)
         general = register.fact or tr("sets the {title}", title=register.title)
         return register.fact or tr("{title}: {value}", title=register.title, value=register.value), general
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import accumulate
 from typing import Any
 
@@ -45,20 +45,41 @@ class Outline:
         return start + (position.member or 0) + 1 if is_member else start
 
 
-def listed_groups(table: RuleTable[Any], needed: set[int], room: int) -> list[int]:
-    """Return the ``needed`` groups, and as many others as fit in ``room`` rows. Built-in ACLs are the last choice."""
-    others = [index for index in range(len(table.groups)) if index not in needed]
-    others.sort(key=lambda index: index < table.first_own)
-    if len(table.groups) > room:
-        del others[max(0, room - len(needed) - 1) :]
-    return sorted([*needed, *others])
+def listed_groups(
+    table: RuleTable[Any], needed: set[int], room: int, height: Callable[[Position], int]
+) -> list[int]:
+    """Return the ``needed`` groups, and as many others as fit in ``room`` lines. Built-in ACLs are the last choice."""
+    indexes = range(len(table.groups))
+    if spare_lines(map(Position, indexes), room, height) >= 0:
+        return list(indexes)
+    spare = spare_lines(map(Position, needed), room - 1, height)
+    listed = set(needed)
+    for index in sorted(set(indexes) - needed, key=lambda index: (index < table.first_own, index)):
+        if spare <= 0 or (spare := spare - height(Position(index))) < 0:
+            break
+        listed.add(index)
+    return sorted(listed)
 
 
-def unfolded_groups(table: RuleTable[Any], spare: float) -> set[int]:
-    """Return the groups of similar rules that fit in ``spare`` more rows."""
+def unfolded_groups(table: RuleTable[Any], room: int | None, height: Callable[[Position], int]) -> set[int]:
+    """Return the groups of similar rules that can be unfolded so that all rows fit in ``room`` lines; None for all."""
+    similar = {index: len(group.rules) for index, group in enumerate(table.groups) if group.examples}
+    if room is None:
+        return set(similar)
+    spare = spare_lines(map(Position, range(len(table.groups))), room, height)
     unfolded = set()
-    for index, group in enumerate(table.groups):
-        if group.examples and len(group.rules) <= spare:
+    for index, count in similar.items():
+        members = (Position(index, member) for member in range(count))
+        if count <= spare and (rest := spare_lines(members, spare, height)) >= 0:
             unfolded.add(index)
-            spare -= len(group.rules)
+            spare = rest
     return unfolded
+
+
+def spare_lines(rows: Iterable[Position], room: int, height: Callable[[Position], int]) -> int:
+    """Return the lines of ``room`` that some rows leave; -1 if they do not fit. Later rows are then not measured."""
+    for row in rows:
+        room -= height(row)
+        if room < 0:
+            return -1
+    return room

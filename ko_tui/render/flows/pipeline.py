@@ -25,20 +25,20 @@ from ko_tui.ovn.explain.rules import (
     verdict_of,
     without_hint,
 )
+from ko_tui.ovn.explain.table_example import spread, typical_flow
 from ko_tui.ovn.language.match_parser import parse_or_none
 from ko_tui.ovn.output.dump_flows import Traffic
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
+from ko_tui.render.flows.clauses import Clauses
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.match_summary import match_conditions
-from ko_tui.render.flows.rows import Condition, RuleRow, as_loss
-from ko_tui.render.flows.tables import Card, dotted
+from ko_tui.render.flows.rows import Condition, FlowSource, RuleRow, as_loss
+from ko_tui.render.flows.tables import Card
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Tone, text_lines
 from ko_tui.render.trace.stage_card import register_pieces
 from ko_tui.texts.catalog import has_text, text_for
 from ko_tui.texts.i18n import N_, plural, tr
-from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 
 _FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
@@ -94,18 +94,28 @@ class LogicalRules(Struct):
         )
         return as_loss(row, flow.stage, rejects=effect.key in ("reject", "rejected")) if effect.loses else row
 
-    def heading(self, twins: Twins) -> str:
+    def source(self, twins: Twins) -> FlowSource:
+        flow = self._taken_first(twins)[0]
+        match = flow.match if flow.known else flow.raw.strip()
+        return FlowSource(match, flow.actions, ("match", "actions"))
+
+    def example(self, table: RuleTable[Twins]) -> Twins | None:
+        rules = {flows_of(twins[:1])[0]: twins for twins in spread(table.rules)}
+        flow = typical_flow([flow for flow in rules if flow.known])
+        return rules[flow] if flow else None
+
+    def heading(self, twins: Twins) -> list[str]:
         flows = self._taken_first(twins)
-        parts = [priority_label(flows[0].priority), f"uuid {flows[0].uuid}"]
+        parts = [priority_label(flows[0].priority), flows[0].uuid and f"uuid {flows[0].uuid}"]
         if flows[0].uuid in self.pipelines.taken:
-            return dotted(*parts, tr("matched by the traced packet"))
+            return [*parts, tr("matched by the traced packet")]
         if len(flows) > 1:
             parts.append(plural(len(flows), "{count:,} flow", "{count:,} flows"))
         if len(set(map(hint_of, flows))) > 1:
             parts.append(tr("new or established"))
         if len(_families(flows)) > 1:
             parts.append(tr("IPv4 or IPv6"))
-        return dotted(*parts)
+        return parts
 
     def card(self, twins: Twins) -> Card:
         flow = self._taken_first(twins)[0]
@@ -113,8 +123,8 @@ class LogicalRules(Struct):
             return {tr("Flow"): text_lines(flow.raw.strip())}
         stage = self._stage(flow)
         return {
-            tr("Match"): [highlight(one_line(flow.match), "match")],
-            tr("Action"): [highlight(one_line(flow.actions), "actions")],
+            tr("Match"): Clauses(flow.match, syntax="match"),
+            tr("Action"): Clauses(flow.actions, syntax="actions"),
             tr("Nodes"): text_lines(*self._node_packets(twins)),
             tr("Sets"): [register_pieces(register, "") for register in values_first(stage)],
             tr("Reads"): [register_pieces(register, "") for register in stage.reads],
@@ -198,7 +208,7 @@ def _general_action(stage: ExplainedStage) -> str:
 def _tone(effect: StageEffect) -> Tone:
     if effect.kind == "doubt":
         return "warn"
-    return "dim" if effect.key == "unchanged" else "name"
+    return "dim" if effect.key == "unchanged" else ""
 
 
 def _conditions(flows: Sequence[Flow], context: MatchContext, *, is_default: bool) -> list[Condition]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -20,7 +20,10 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece, Tone
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
+
+if TYPE_CHECKING:
+    from ko_tui.render.highlight import Syntax
 
 NEIGHBOURS = 3  # rows on each side with which a row is compared
 
@@ -33,15 +36,24 @@ class Condition(NamedTuple):
     many: str = ""
 
 
-_MORE = Condition("…")
+_MORE = N_("and more")
 _IPV6 = Condition("IPv6")
+
+
+class FlowSource(NamedTuple):
+    """A flow as OVN or Open vSwitch prints it, and the ``syntax`` of its match and of its actions."""
+
+    match: str
+    actions: str
+    syntax: tuple[Syntax, Syntax]
 
 
 class RuleRow(Struct, frozen=True):
     """When a rule applies, and what it does.
 
     ``general_action`` is the action without its port or address. ``owners`` are the rows or objects behind it.
-    A ``warning`` takes their place if OVN did not create the flow.
+    A ``warning`` takes their place if OVN did not create the flow. With a ``syntax``, the texts are those of
+    a :class:`FlowSource`.
     """
 
     priority: int | None  # None below the row of its group
@@ -53,6 +65,8 @@ class RuleRow(Struct, frozen=True):
     warning: str | None = None
     sign: Piece = (" ", "")
     group: int | None = None  # below whose row it is
+    syntax: tuple[Syntax, Syntax] | None = None
+    note: str = ""
 
     @property
     def when(self) -> str:
@@ -67,6 +81,15 @@ class RuleRow(Struct, frozen=True):
     def text(self) -> str:
         """The text that a filter searches."""
         return " ".join((self.when, self.action, self.owner, *map(owner_label, self.owners)))
+
+
+def as_source(row: RuleRow, source: FlowSource, rules: int = 1) -> RuleRow:
+    """Return a row of so many ``rules`` with the text of its first flow in place of the words."""
+    note = tr("and {count:,} similar", count=rules - 1) if rules > 1 else ""
+    conditions = [Condition(source.match)]
+    return replace(
+        row, conditions=conditions, action=source.actions, syntax=source.syntax, owners=(), note=note
+    )
 
 
 def as_loss(row: RuleRow, stage: str, *, rejects: bool) -> RuleRow:
@@ -149,7 +172,7 @@ def group_row(examples: Sequence[RuleRow], value_counts: Mapping[str, int], size
     if set(conditions) <= set(first.conditions):
         conditions.insert(0, Condition(tr("{count:,} similar rules", count=size)))
     elif len(conditions) < len(first.conditions):
-        conditions.append(_MORE)
+        conditions.append(Condition(tr(_MORE)))
     action = _shared(row.action for row in examples) or _shared(row.general_action for row in examples)
     owners = first.owners if _shared(row.owner for row in examples) else ()
     warning = next((row.warning for row in examples if row.warning), None)
@@ -162,7 +185,7 @@ def _distinct_first(row: RuleRow, neighbours: Sequence[RuleRow]) -> RuleRow:
     counts = Counter(condition for other in neighbours for condition in other.conditions)
     kept = [condition for condition in row.conditions if condition != _IPV6 or "::" not in row.when]
     return replace(
-        row, conditions=sorted(kept, key=lambda condition: (condition == _MORE, counts[condition]))
+        row, conditions=sorted(kept, key=lambda condition: (condition.text == tr(_MORE), counts[condition]))
     )
 
 

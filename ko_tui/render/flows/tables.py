@@ -1,29 +1,25 @@
-"""The tables of the pipeline browser, and what it needs to know about their flows."""
+"""The cards of a rule and of a table, and what the pipeline browser needs to know about their flows."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import starmap
-from typing import Any, Protocol
+from typing import Protocol
 
-from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.model.flows.owners import FlowOwners
 from ko_tui.backend.model.flows.pipeline import RuleTable
-from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts, section_text
+from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.output.dump_flows import Traffic
-from ko_tui.render.flows.rows import RuleRow
+from ko_tui.render.flows.clauses import ClauseLines, Clauses
+from ko_tui.render.flows.rows import FlowSource, RuleRow
+from ko_tui.render.folding import MIN_TEXT_WIDTH
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, Piece, cut, padded, plain, short_count, text_lines
-from ko_tui.render.trace.rail import table_name
-from ko_tui.render.trace.stage_card import CardEntry, joined_rows, squeezed
+from ko_tui.render.lines import Line, padded, text_lines
+from ko_tui.render.trace.stage_card import LABEL_CELLS, CardEntry, joined_rows
 from ko_tui.texts.i18n import tr
 
 Card = dict[str, Sequence[Line]]  # the items beside each label
-
-NAME_CELLS = 15
-MIN_STAGE_CELLS = 12  # from which OVN's name of a table is shown beside ours
 
 
 class RuleRenderer[R](Protocol):
@@ -44,8 +40,14 @@ class RuleRenderer[R](Protocol):
     def row(self, rule: R, /) -> RuleRow:
         """Return the row of a rule."""
 
-    def heading(self, rule: R, /) -> str:
-        """Return the title of its card."""
+    def source(self, rule: R, /) -> FlowSource:
+        """Return the text of the flow that the card of a rule shows."""
+
+    def example(self, table: RuleTable[R], /) -> R | None:
+        """Return the rule that shows best what a table does; None if it only passes packets on."""
+
+    def heading(self, rule: R, /) -> Sequence[str]:
+        """Return the parts of the title of its card, its priority first."""
 
     def card(self, rule: R, /) -> Card:
         """Return its details, the flow first."""
@@ -54,56 +56,79 @@ class RuleRenderer[R](Protocol):
         """Return whether it drops or rejects its packets, itself or by its verdict."""
 
 
-def table_row(table: RuleTable[Any], width: int, *, count_width: int, counters: Sequence[str] = ()) -> Line:
-    """Return the number and name of a table, and its flows or ``counters``. A dot marks one that the packet passed."""
-    counts: Line = [_counter(table, name) for name in counters] or [
-        (f" {table.count:>{count_width},}", "dim")
-    ]
-    room = max(1, width - 3 - len(plain(counts)))
-    name = table_name(table.stage)
-    stage = ""
-    if room > NAME_CELLS + MIN_STAGE_CELLS and name != table.stage:
-        stage = padded(cut(f" {table.stage}", room - NAME_CELLS, middle=True), room - NAME_CELLS)
-        room = NAME_CELLS
-    return [
-        (f"{table.number:>2}", "dim"),
-        (glyphs().filled if table.taken else " ", "accent"),
-        (padded(cut(name, room), room), "dim" if table.is_idle else ""),
-        (stage, "dim"),
-        *counts,
-    ]
+def _meaning(row: RuleRow) -> Clauses:
+    return Clauses(f"{row.when} → {row.action}")
 
 
-def _counter(table: RuleTable[Any], name: str) -> Piece:
-    count = getattr(table, name)
-    text = short_count(count) if count or (count == 0 and name == "packets") else ""
-    if name == "drops":
-        return f"{text:>6}", "drop"
-    return f"{text:>5}", "" if count else "dim"
-
-
-def counter_headings(counters: Sequence[str], width: int) -> Line:
-    """Return the line above tables that show "packets", "drops" or both."""
-    titles = " ".join(tr("DROPS") if name == "drops" else tr("PACKETS") for name in counters)
-    return [(" " * (width - cell_len(titles)) + titles, "dim")]
-
-
-def table_card(stage: str, *, with_pitfall: bool = True) -> Card:
-    """Return the purpose of a table, then the notes on it."""
-    meaning = meaning_of("stages", stage)
-    if meaning is None:
-        return {tr("Table"): text_lines(section_text("oftables", stage) or "")}
-    parts = purpose_parts(meaning if with_pitfall else replace(meaning, trouble=""))
-    notes = [f"{label}{text}" for label, text in parts]
+def rule_card[R](renderer: RuleRenderer[R], rule: R, stage: str) -> Card:
+    """Return all that is known about a rule, and about its table."""
     return {
-        tr("Table"): text_lines(meaning.summary),
-        "": text_lines(*notes, tone="dim"),
+        tr("Rule"): _meaning(renderer.row(rule)),
+        **renderer.card(rule),
+        **table_card(stage),
+        tr("Flows"): text_lines(*renderer.heading(rule)[1:], tone="dim"),
     }
 
 
-def card_lines(card: Card, width: int, height: int) -> list[Line]:
-    """Return a card in the given size. An ellipsis marks that there is more."""
-    return squeezed([joined_rows(starmap(CardEntry, card.items()), width)], width, height)
+def table_card(stage: str, example: RuleRow | None = None, *, with_pitfall: bool = True) -> Card:
+    """Return what a table does, why it exists, an ``example`` of its rules, and the notes on it."""
+    shown: Card = {tr("Example"): _meaning(example)} if example else {}
+    meaning = meaning_of("stages", stage)
+    if meaning is None:
+        return {tr("Table"): text_lines(section_text("oftables", stage) or ""), **shown}
+    return {
+        tr("Table"): text_lines(meaning.summary),
+        tr("Why"): text_lines(meaning.why),
+        **shown,
+        "Kube-OVN": text_lines(meaning.kube_ovn),
+        tr("Pitfall"): text_lines(meaning.trouble if with_pitfall else ""),
+    }
+
+
+def card_lines(card: Card, width: int) -> list[Line]:
+    """Return all entries of a card."""
+    return [line for label, items in card.items() for line in _entry_lines(label, items, width)]
+
+
+def _entry_lines(label: str, items: Sequence[Line], width: int) -> list[Line]:
+    if not isinstance(items, Clauses):
+        return joined_rows([CardEntry(label, items)], width)
+    text = ClauseLines(max(MIN_TEXT_WIDTH, width - LABEL_CELLS), indent=0)
+    text.add(items)
+    return [
+        [(padded("" if index else label, LABEL_CELLS), "dim"), *line] for index, line in enumerate(text.lines)
+    ]
+
+
+def whole_entries(card: Card, width: int, height: int) -> tuple[list[Line], list[str]]:
+    """Return the whole items of a card that fit in this size, and the labels of the entries that lack any."""
+    lines: list[Line] = []
+    omitted = []
+    for label, items in card.items():
+        room = height - len(lines)
+        rows = _entry_lines(label, items, width) if room else items
+        if len(rows) > room:
+            omitted.append(label)
+            rows = _first_items(label, items, width, room)
+        lines += rows
+    return lines, omitted
+
+
+def _first_items(label: str, items: Sequence[Line], width: int, height: int) -> list[Line]:
+    """Return the first items of an entry in ``height`` lines. A part of a match or of its actions would mislead."""
+    lines: list[Line] = []
+    for count in range(1, len(items) if height and not isinstance(items, Clauses) else 0):
+        more = _entry_lines(label, items[:count], width)
+        if len(more) > height:
+            break
+        lines = more
+    return lines
+
+
+def fitted_title(parts: Sequence[str], width: int) -> str:
+    """Return the first part of a title, and as many of the next as fit in ``width`` cells."""
+    titles = (dotted(*parts[:count]) for count in range(len(parts), 1, -1))
+    return next((title for title in titles if cell_len(title) <= width), dotted(*parts[:1]))
 
 
 def dotted(*parts: str) -> str:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Literal
 
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, named, padded, table_lines, text_lines
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.status.connections import check_state, connection_lines, ping_summary
@@ -19,6 +20,7 @@ from ko_tui.util.escaping import one_line
 if TYPE_CHECKING:
     from ko_tui.backend.commands.status.model import ChassisHealth, Health
     from ko_tui.backend.network.control_plane.workloads import ComponentHealth
+    from ko_tui.render.status.network import NetworkTree
 
 ClusterPart = Literal["nb", "sb", "northd", "components", "nodes", "pods"]
 PART_TITLES: dict[ClusterPart, str] = {
@@ -48,6 +50,16 @@ def part_row(part: ClusterPart, figure: Figure, health: Health, *, has_ticks: bo
         (padded(tr(PART_TITLES[part]), _TITLE_CELLS), ""),
         (figure.value or tr("not checked"), tone if is_problem(figure.state) else ""),
         (f"  {one_line(_remark(part, health))}" if figure.value else "", "dim"),
+    ]
+
+
+def network_row(tree: NetworkTree | None) -> Line:
+    """Return the row that leads to the tree of VPCs and subnets."""
+    return [
+        (f"{glyphs().closed} ", "accent"),
+        (padded(tr("Network"), _TITLE_CELLS), ""),
+        (tree.counts() if tree else tr("not checked"), ""),
+        (f"  {tree.fullest()}" if tree else "", "dim"),
     ]
 
 
@@ -134,16 +146,17 @@ def component_note(component: ComponentHealth) -> Line:
     return [(f"{glyph} ", tone), (one_line(join(", ", filter(None, parts))), "dim")]
 
 
-def node_notes(health: Health) -> Iterator[tuple[str, Piece, str]]:
-    """Yield the name, the sign and the facts of each node, those with a fault first."""
+def signed_nodes(health: Health) -> Iterator[tuple[ChassisHealth, Piece]]:
+    """Yield each node with its sign: those with a fault first, and those that were not queried last."""
     working = health.working_nodes()
-    for chassis in sorted(health.chassis, key=lambda each: each.node in working):
+    for chassis in sorted(health.chassis, key=lambda each: (each.node in working, not each.was_queried)):
         glyph, tone = node_sign(chassis, health, works=chassis.node in working)
-        yield (
-            chassis.node,
-            (f"{glyph.strip()} ", tone),
-            one_line(join(", ", filter(None, _node_facts(chassis)))),
-        )
+        yield chassis, (f"{glyph.strip()} ", tone)
+
+
+def node_facts(chassis: ChassisHealth) -> str:
+    """Return what was read about a node, in one line."""
+    return one_line(join(", ", filter(None, _node_facts(chassis))))
 
 
 def _node_facts(chassis: ChassisHealth) -> Iterator[str]:

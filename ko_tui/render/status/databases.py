@@ -36,34 +36,39 @@ _ALL_COLUMNS = (
     FixedColumn(N_("STORAGE"), 9),
 )
 _LEADER_COLUMNS = (FixedColumn("LEADER", 11), _ELECTED, FixedColumn("STORAGE", 8))
-_ROLE_TONES: dict[str, Tone] = {"leader": "good", "follower": ""}
-_NORTHD_TONES: dict[str, Tone] = {"active": "good", "standby": ""}
+_ROLE_TONES: dict[str, Tone] = {"leader": "strong", "follower": ""}
+_NORTHD_TONES: dict[str, Tone] = {"active": "strong", "standby": ""}
 
 
 def database_table(health: Health, width: int) -> list[Line]:
     """Return the table of the ovn-central pods, with the problems of each below its row."""
+    title, rows = database_rows(health, width, N_("DATABASES"))
+    return section(title, (line for lines in rows.values() for line in lines))
+
+
+def database_rows(health: Health, width: int, heading: str) -> tuple[str, dict[str, list[Line]]]:
+    """Return the headings of that table, with ``heading`` above the names, and the lines of each pod."""
     northd = {daemon.pod: daemon for daemon in health.plane.northd}
     members = _members_by_pod(health)
     pods = sorted({*members, *northd})
     if not pods:
-        return []
+        return "", {}
     columns = _columns_for(width)
     name_width = min(max(map(len, pods)) + 1, max(16, width - 2 * _total(columns) - NORTHD_WIDTH - 1))
     agreed = _databases_with_one_leader(health)
-    lines: list[Line] = []
+    rows: dict[str, list[Line]] = {}
     for pod in pods:
         pod_members = members.get(pod, {})
         row = [_name_cell(pod, name_width)]
         for database in ("nb", "sb"):
             row += _member_cells(pod_members.get(database), columns, is_leader_agreed=database in agreed)
-        lines.append([*row, _northd_cell(northd.get(pod))])
-        lines += _pod_notes(pod_members, northd.get(pod), width)
+        rows[pod] = [[*row, _northd_cell(northd.get(pod))], *_pod_notes(pod_members, northd.get(pod), width)]
     title = headings(
-        FixedColumn(N_("DATABASES"), name_width),
+        FixedColumn(heading, name_width),
         *(FixedColumn(N_("NB ROLE"), _ROLE.width), *columns[1:]),
         *(FixedColumn(N_("SB ROLE"), _ROLE.width), *columns[1:]),
     )
-    return section(f" {title}NORTHD", lines)
+    return f" {title}NORTHD", rows
 
 
 def leader_table(health: Health, width: int) -> list[Line]:

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Hashable, Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple
-
-from rich.cells import cell_len
+from typing import TYPE_CHECKING
 
 from ko_tui.render.changes import change_rows
 from ko_tui.render.folding import fold, folded, with_ellipsis
-from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
 from ko_tui.render.status import problems
 from ko_tui.render.status.banner import Headline
-from ko_tui.render.status.cluster_rows import PART_TITLES, ClusterPart, part_row, pod_figure
+from ko_tui.render.status.cluster_rows import PART_TITLES, network_row, part_row, pod_figure
 from ko_tui.render.status.drops import drop_rows, drops_note, no_drops_text
+from ko_tui.render.status.inventory import member_section, node_section
+from ko_tui.render.status.items import Block, StatusItem, heading_line, line_count
+from ko_tui.render.status.network import NetworkTree
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.problem_list import problem_rows
 from ko_tui.render.status.signs import is_problem, sign, signed
@@ -23,23 +23,11 @@ from ko_tui.texts.i18n import join, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.responsiveness import Daemon
-    from ko_tui.backend.commands.drops.counters import RuleDrops
     from ko_tui.backend.commands.status.overview import Overview, RecentChanges
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
 
-class StatusItem(NamedTuple):
-    """A problem, a part of the cluster, a drop, or the changes of one object; without a ``key``, a heading."""
-
-    section: str
-    key: Hashable = None
-    problem: problems.ListedProblem | None = None
-    part: ClusterPart | None = None
-    drops: RuleDrops | None = None
-    changes: Sequence[ObjectChange] = ()
-
-
-type Block = tuple[StatusItem, Sequence[Line]]
+MIN_SECTION = 4  # lines, with its heading
 
 
 class StatusModel:
@@ -101,26 +89,53 @@ class StatusModel:
                 (StatusItem("problems", entry.subject, entry), problem_rows(entry, width, wraps_cause=wraps))
                 for entry in self.entries
             ]
-            room = height - sum(len(lines) for _, lines in (*blocks, *others))
+            room = height - line_count([*blocks, *others])
             if room > 1:
                 break
         return [*blocks, *others, *self.change_blocks(width, room - 1)]
 
+    def network(self) -> NetworkTree | None:
+        """Return the VPCs and subnets; None if they were not read."""
+        overview = self.assessment.overview
+        if overview.health.network is None:
+            return None
+        findings = (entry.check for entry in self.assessment.entries)
+        return NetworkTree(overview.health.network, findings, overview.subnet_of_pod)
+
+    def inventory_blocks(self, width: int, height: int) -> list[Block]:
+        """Return the Raft members, the nodes and the network, as far as they fit in ``height`` lines."""
+        if height < MIN_SECTION:
+            return []
+        health = self.assessment.overview.health
+        has_ticks = self.has_ticks() and not self.unresponsive
+        tree = self.network()
+        members = member_section(health, width)
+        if line_count(members) + 2 * MIN_SECTION > height:
+            members = []
+        room = height - line_count(members)
+        for_nodes = min(len(health.chassis) + 1, room // 3 if tree else room)
+        for_nodes = max(for_nodes, MIN_SECTION) if health.chassis and room >= 2 * MIN_SECTION else 0
+        network = tree.section(width, room - for_nodes) if tree else []
+        room -= line_count(network)
+        nodes = node_section(health, width, room, has_ticks=has_ticks) if room >= MIN_SECTION else []
+        return [*members, *nodes, *network]
+
     def _cluster_blocks(self, width: int) -> Iterator[Block]:
         overview = self.assessment.overview
-        yield StatusItem("cluster"), [_heading(tr("Cluster"), "", width)]
+        yield StatusItem("cluster"), [heading_line(tr("Cluster"), "", width)]
         pods = pod_figure(overview.health, overview.waiting_pods, is_checking=overview.is_checking)
         for part, figure in zip(PART_TITLES, [*self.figures(), pods], strict=True):
             has_ticks = self.has_ticks() and not (part == "pods" and self.assessment.dns_age)
             row = part_row(part, figure, overview.health, has_ticks=has_ticks)
             yield StatusItem("cluster", part, part=part), fold(row, width)
+        yield StatusItem("cluster", "network", opens_network=True), fold(network_row(self.network()), width)
 
     def drop_blocks(self, width: int, most: int) -> Iterator[Block]:
         """Yield the rules that drop packets now, below their heading."""
         drops = self.assessment.overview.drops
         title = tr("Dropping at the last result") if self.is_old else tr("Dropping now")
         notes = ("" if drops.listed else no_drops_text(drops), drops_note(drops, most))
-        yield StatusItem("drops"), [_heading(title, join(", ", filter(None, notes)), width)]
+        yield StatusItem("drops"), [heading_line(title, join(", ", filter(None, notes)), width)]
         for (trend, _), row in zip(drops.listed[:most], drop_rows(drops, width), strict=False):
             yield StatusItem("drops", trend.drops.key, drops=trend.drops), fold(row, width)
 
@@ -144,7 +159,7 @@ class StatusModel:
             )
         yield (
             StatusItem("changes"),
-            [_heading(tr("Changes"), self._changes_note(len(blocks), len(by_object)), width)],
+            [heading_line(tr("Changes"), self._changes_note(len(blocks), len(by_object)), width)],
         )
         yield from blocks
 
@@ -159,8 +174,3 @@ class StatusModel:
 
 def _labels() -> dict[Daemon, str]:
     return {"nb": "NB", "sb": "SB", "northd": "northd", "node": tr("nodes")}
-
-
-def _heading(title: str, note: str, width: int) -> Line:
-    text = f" {glyphs().dot} {note} " if note else " "
-    return [(title, "head"), (text, "dim"), (glyphs().line * (width - cell_len(title + text)), "dim")]

@@ -7,7 +7,8 @@ from collections.abc import Iterator
 from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.commands.status.preview import StatusPreview
 from ko_tui.render.status.banner import Headline
-from ko_tui.render.status.model import Block, StatusModel
+from ko_tui.render.status.items import Block
+from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.problems import Assessment, ListedProblem
 from ko_tui.render.status.summary import Figure
 from ko_tui.texts.i18n import tr

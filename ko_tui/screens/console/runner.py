@@ -184,6 +184,6 @@ def _split(command: str) -> list[str]:
         if argument in SHELL_OPERATORS:
             raise UsageError(
                 tr("This is not a shell: {sign} does not work here.", sign=argument),
-                tr("Press / to search the output, s to save it to a file."),
+                tr("Press / to search the output, or type :save to save it."),
             )
     return expand_alias(argv) if argv[:1] == ["exec"] else argv

@@ -10,6 +10,7 @@ from textual import on
 from textual.binding import Binding
 from textual.widget import Widget
 
+from ko_tui.ovn.output.lflow_list import parse_flow
 from ko_tui.render.lines import Piece
 from ko_tui.screens.console.completion import complete_tool_call
 from ko_tui.screens.console.runner import ToolRunner
@@ -19,7 +20,7 @@ from ko_tui.screens.frame.prompt.words import without_secrets
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import SCREEN_MODES, Command, bindings
 from ko_tui.widgets.input_history import InputHistory
-from ko_tui.widgets.menu import Menu, command_actions
+from ko_tui.widgets.menu import Action, ActionGroup, Menu, command_actions
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.shortcuts import Shortcut
@@ -87,7 +88,7 @@ class ConsoleScreen(BaseScreen):
         return (self.last,)
 
     def facts(self) -> list[Piece]:
-        watching: list[Piece] = [(tr("watching"), "warn")] if self._runner.watching else []
+        watching: list[Piece] = [(tr("watching"), "accent")] if self._runner.watching else []
         return [*watching, *super().facts()]
 
     def action_type(self) -> None:
@@ -95,8 +96,16 @@ class ConsoleScreen(BaseScreen):
             self.prompt.open(SIGN, history=self._history.lines(), completer=self._complete)
 
     def row_menu(self) -> Menu:
-        actions = command_actions("console.type", "console.filter", "app.copy", "app.save", "app.exact")
-        return Menu(tr("Output"), actions)
+        others = command_actions("console.filter", "app.copy", "app.save", "app.exact")
+        return Menu(tr("Output"), [Action(command="console.type", group=ActionGroup.INSPECT), *others])
+
+    def activate_line(self) -> None:
+        if parse_flow(self.copy_text()).known:
+            from ko_tui.screens.console.flow_card import open_flow_card  # loads the explanations
+
+            open_flow_card(self, self.row_menu().actions)
+        else:
+            super().activate_line()
 
     def _complete(self, text: str) -> list[tuple[str, str]]:
         if not text and self.last:

@@ -1,4 +1,4 @@
-"""What the screens of logical flows and of OpenFlow share: tables beside rules, and the keys for them."""
+"""What the screens of logical flows and of OpenFlow share: tables and their rules, and the keys for them."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView
-from ko_tui.widgets.menu import Action, Menu, command_actions
-from ko_tui.widgets.rule_browser import RuleBrowser
+from ko_tui.widgets.menu import Action, ActionGroup, Menu, command_actions
+from ko_tui.widgets.rule_browser import Level, RuleBrowser
 from ko_tui.widgets.shortcuts import Shortcut
 
 BROWSER_COMMANDS = (
@@ -32,6 +32,7 @@ BROWSER_COMMANDS = (
         action="only_drops",
     ),
     Command("flows.unfold", Shortcut.UNFOLD, N_("Show all rules, or fold those without packets")),
+    Command("flows.syntax", Shortcut.SYNTAX, N_("Show flows in OVN's syntax, or in words")),
     object_command("flows"),
 )
 
@@ -80,6 +81,7 @@ class BrowserScreen[R](BaseScreen):
         yield self.browser
 
     def set_up(self) -> None:
+        self.browser.rules.shows_syntax = self.ko.shows_syntax
         self.focus_list()
 
     def list_view(self) -> LineView:
@@ -87,6 +89,10 @@ class BrowserScreen[R](BaseScreen):
 
     def hints(self) -> Sequence[tuple[str, str]]:
         return *super().hints(), *([("←", tr("tables"))] if self.in_rules else ())
+
+    def offers(self, command: Command) -> bool:
+        hides_rules = not self.in_rules and self.browser.opens_with_right
+        return not (command.id == "flows.unfold" and hides_rules) and super().offers(command)
 
     def row_menu(self) -> Menu | None:
         """Return the menu of the selected rule, or else that of the selected table."""
@@ -96,21 +102,25 @@ class BrowserScreen[R](BaseScreen):
         rules = self.browser.rules
         rule = rules.current if self.in_rules else None
         fold = tr("Fold the rules without packets") if rules.shows_all else tr("Show all rules of this table")
+        enter = Action(tr("Show its rules"), self._enter_rules)
+        syntax = tr("Show the flows in words") if rules.shows_syntax else tr("Show the flows in OVN's syntax")
         actions = [
+            *([] if self.in_rules else [enter]),
             *self.rule_actions(rule),
             *([self._explain_action(table.stage)] if meaning_of("stages", table.stage) else ()),
+            Action(syntax, command="flows.syntax", group=ActionGroup.VIEW),
             Action(fold, command="flows.unfold"),
             *command_actions("flows.drops", "flows.filter", "flows.pane"),
             Action(tr("Copy this table") if rule is None else tr("Copy this flow"), command="app.copy"),
             *command_actions("app.save", "app.raw", "app.exact"),
         ]
-        title = f"{table.number} {table.stage}"
-        if rule is not None:
-            title = dotted(title, rules.renderer.heading(rule))
-        return Menu(title, actions, self.browser.fact_lines)
+        heading = () if rule is None else rules.renderer.heading(rule)
+        title = dotted(f"{table.number} {table.stage}", *heading[:1])
+        return Menu(title, actions, self.browser.fact_lines, (title, *heading))
 
     def _explain_action(self, stage: str) -> Action:
-        return Action(tr("Explain this table"), partial(self.inspector.take_explain, stage))
+        explain = partial(self.inspector.take_explain, stage)
+        return Action(tr("Explain this table"), explain, group=ActionGroup.INSPECT)
 
     def rule_actions(self, rule: R | None) -> Iterable[Action]:
         """Return the first actions for a rule; with None, for its table."""
@@ -132,10 +142,10 @@ class BrowserScreen[R](BaseScreen):
         return True
 
     def show_details(self) -> None:
-        """Give the rules the room that the tables do not need, and look up their owners around the cursor."""
+        """Show the list that has the focus, and look up the owners of the rules around the cursor."""
         lists_results = self.text and (len(self.shown) != 1 or self.typing) and not self._entered_rules
-        self.browser.set_class(self.in_rules and not lists_results, "-only-rules")
-        self.browser.show_details()
+        level: Level = "rules" if self.in_rules else "tables"
+        self.browser.show_level("both" if lists_results else level)
         if self.browser.table is not None and not self.typing and self.focused is not self.list_view():
             self.focus_list()  # the tables were hidden while no flow matched
         rules = self.browser.rules
@@ -202,14 +212,23 @@ class BrowserScreen[R](BaseScreen):
         if self.browser.table is None:
             super().activate_line()
         elif not self.in_rules:
-            self._entered_rules = True
-            self.set_focus(rules)
+            self._enter_rules()
         elif rules.position is None:
             self.action_unfold()
         elif len(rules.selected) > 1:
             rules.toggle_group(rules.position.group)
         else:
             super().activate_line()
+        self.show_details()
+
+    def _enter_rules(self) -> None:
+        self._entered_rules = True
+        self.set_focus(self.browser.rules)
+
+    def action_syntax(self) -> None:
+        rules = self.browser.rules
+        rules.shows_syntax = self.ko.shows_syntax = not rules.shows_syntax
+        rules.lay_out()
         self.show_details()
 
     def action_only_drops(self) -> None:
@@ -226,6 +245,8 @@ class BrowserScreen[R](BaseScreen):
 
     def action_unfold(self) -> None:
         rules = self.browser.rules
+        if not rules.size:  # a narrow terminal shows the tables
+            self._enter_rules()
         before = len(rules.contents)
         rules.toggle_all()
         if len(rules.contents) == before:

@@ -15,7 +15,7 @@ from ko_tui.backend.model.flows.logical import DatapathInfo, datapaths, flow_cou
 from ko_tui.backend.model.flows.openflow import ovs_nodes
 from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.render.columns import Column
+from ko_tui.render.columns import OPTIONAL_RANK, Column
 from ko_tui.render.flows.traffic import nodes_read_text
 from ko_tui.screens.flows.datapath_links import place_object, sbctl_command
 from ko_tui.screens.flows.logical import FlowsScreen
@@ -82,9 +82,11 @@ class PipelineScreen(TableScreen[Place]):
 
     def _columns(self) -> list[Column[Place]]:
         return [
-            Column(N_("KIND"), lambda row: row.kind, "accent", 6, 7),
-            Column(N_("NAME"), lambda row: row.name, "", 20, 60, middle=True),
-            Column(N_("OBJECT"), lambda row: row.kubernetes, "name", 12, 50, rank=2),
+            Column(N_("KIND"), lambda row: row.kind, "dim", 6, 7),
+            Column(N_("NAME"), lambda row: row.name, "name", 20, 80, middle=True, is_answer=True),
+            Column(
+                N_("OBJECT"), lambda row: row.kubernetes, "", 12, 50, rank=OPTIONAL_RANK, shown=_object_text
+            ),
             Column(
                 N_("FLOWS"),
                 self._flow_count,
@@ -103,7 +105,7 @@ class PipelineScreen(TableScreen[Place]):
                 "dim",
                 10,
                 10,
-                rank=3,
+                rank=OPTIONAL_RANK + 1,
                 right=True,
                 key=lambda row: row.tunnel_key,
             ),
@@ -301,6 +303,11 @@ class OpenFlowScreen(PipelineScreen):
         """Open the flows for ``NODE [FILTER]``."""
         node, _, text = args.partition(" ")
         self.navigator.forward_to(NodeFlowsScreen(node, text.strip().removeprefix("/")))
+
+
+def _object_text(row: Place) -> str:
+    """Return the kind of a row's object, and its name unless the row has the same."""
+    return row.kubernetes.removesuffix(f" {row.name}")
 
 
 def _node_rows(session: Cluster) -> list[Place]:

@@ -1,4 +1,4 @@
-"""The logical flows of one switch or router: its tables, and beside them the rules of the selected one."""
+"""The logical flows of one switch or router: its tables, and the rules of the selected one."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ from ko_tui.screens.flows.browser import BROWSER_COMMANDS, BrowserScreen
 from ko_tui.screens.flows.datapath_links import datapath_object, place_object, sbctl_command
 from ko_tui.screens.flows.loaded_flows import MAX_DESCRIBED_FLOWS, LoadedFlows, load_flows
 from ko_tui.screens.flows.logical_filter import flow_test
+from ko_tui.screens.flows.register_map import RegisterMapScreen
 from ko_tui.screens.frame.flow_counter import FlowCounter
 from ko_tui.screens.frame.object_menu import object_row, object_title
 from ko_tui.screens.frame.tasks import TYPING_PAUSE
@@ -57,6 +58,7 @@ class FlowsScreen(BrowserScreen[Twins]):
             action="on_node",
             of_row=True,
         ),
+        Command("flows.registers", Shortcut.REGISTERS, N_("Show the register map"), colon=("registers",)),
         *BROWSER_COMMANDS,
     )
 
@@ -181,20 +183,25 @@ class FlowsScreen(BrowserScreen[Twins]):
         self.shown = tables
         self._mark_counts()
         rules = self.loaded.rules
-        if self.only_drops and self._is_small and rules.is_counted:
-            counted = ((table, rules.traffic(table.rules)) for table in tables)
-            tables = [
-                replace(table, packets=traffic.packets if traffic else None) for table, traffic in counted
-            ]
+        counted = self._with_packets(tables)
         empty = self.why_empty() or tr("This switch or router has no flows.")
         stages = [table.stage for table in tables]
         stage = next((stage for stage in (self.text, self.stage) if stage in stages), "")
         if not stage and tables:
-            stage = rules.hit_table(tables, uses_counts=self._is_small, is_filtered=bool(self.text)).stage
+            candidates = counted if self.only_drops else tables
+            stage = rules.hit_table(candidates, uses_counts=self._is_small, is_filtered=bool(self.text)).stage
             self._guess = "" if rules.is_counted else stage
-        self.browser.show(tables, total=len(self.pipelines.tables), stage=stage, empty=empty)
+        self.browser.show(counted, total=len(self.pipelines.tables), stage=stage, empty=empty)
         self.update_title()
         self.show_details()
+
+    def _with_packets(self, tables: Sequence[RuleTable[Twins]]) -> Sequence[RuleTable[Twins]]:
+        """Return tables with the packets of their rules, if those of all tables are counted."""
+        rules = self.loaded.rules
+        if not (self._is_small and rules.is_counted):
+            return tables
+        counted = ((table, rules.traffic(table.rules)) for table in tables)
+        return [replace(table, packets=traffic.packets if traffic else None) for table, traffic in counted]
 
     def show_details(self) -> None:
         """Also count the packets: of all tables, or in a large datapath of the selected one."""
@@ -205,7 +212,10 @@ class FlowsScreen(BrowserScreen[Twins]):
             self._counter.watch(CountedFlows(self.datapath.uuid, self._counted_table))
         if self.loaded.rules.counts is not self._counter.counts:
             self._mark_counts()
-            self.browser.show_rules()
+            if self._is_small and self.browser.table is not None:
+                self.browser.update_tables(self._with_packets(self.shown), self.browser.table.stage)
+            else:
+                self.browser.show_rules()
         super().show_details()
 
     def _mark_counts(self) -> None:
@@ -258,8 +268,9 @@ class FlowsScreen(BrowserScreen[Twins]):
         if owner := self.loaded.rules.owners.of(flows_of(rule)[0]) if rule else None:
             yield object_row(self, owner, tr("owns this flow"))
         place = place_object(self.datapath)
-        yield object_row(self, place)
+        yield object_row(self, place)._replace(is_rare=True)
         yield Action(tr("Show {name} as YAML", name=object_title(owner or place)), command="flows.object")
+        yield Action(command="flows.registers")
 
     def current_object(self) -> ObjectLookup:
         rule = self.browser.rules.current
@@ -297,6 +308,10 @@ class FlowsScreen(BrowserScreen[Twins]):
             self.navigator.begin_visit("openflow", f"{node} {text}")
         else:
             self.notices.warn(tr("No node runs Open vSwitch."))
+
+    def action_registers(self) -> None:
+        table = self.browser.table
+        self.app.push_screen(RegisterMapScreen(self.datapath, table.stage if table else ""))
 
     def copy_text(self) -> str:
         return _lflow_list(_flows(self.browser.rules.selected) if self.in_rules else self.shown_flows())

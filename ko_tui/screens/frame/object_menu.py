@@ -73,6 +73,20 @@ class ObjectMenu:
         self._show(lambda _: text_lines(tr("Its details were not read: {why}", why=error.what), tone="warn"))
 
 
+class ObjectMenus:
+    """The menus of the rows of a list that stand for objects. That of the selected row keeps its facts."""
+
+    def __init__(self, screen: BaseScreen) -> None:
+        self._screen = screen
+        self._last: tuple[ObjectRef, str, ObjectMenu] | None = None
+
+    def of(self, ref: ObjectRef, note: str) -> Menu:
+        """Return the menu of an object. Its facts are read again each time that it is opened."""
+        if self._last is None or self._last[:2] != (ref, note) or not self._screen.menus.is_open:
+            self._last = ref, note, ObjectMenu(self._screen, ref, note)
+        return self._last[2]()
+
+
 def object_row(screen: BaseScreen, ref: ObjectRef, note: str = "") -> Action:
     """Return an action that leads to an :class:`ObjectMenu`."""
     beside: Line = [(note, "dim")] if note else ()

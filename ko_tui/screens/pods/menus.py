@@ -96,7 +96,6 @@ def _related_actions(
                 show,
                 note=[(words, "dim")],
                 group=ActionGroup.RELATED,
-                is_rare=True,
             )
         elif path or (kind, path) in policies:
             row = object_row(screen, policies.get((kind, path)) or object_at(kind, path), words)

@@ -14,7 +14,9 @@ from ko_tui.render.finding import detail_lines
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.status import cluster_rows
 from ko_tui.render.status.cluster_rows import PART_TITLES, ClusterPart
-from ko_tui.render.status.model import StatusItem, StatusModel
+from ko_tui.render.status.databases import database_rows
+from ko_tui.render.status.items import StatusItem
+from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.problems import ListedProblem
 from ko_tui.render.status.signs import is_problem
 from ko_tui.screens.frame.base import BaseScreen
@@ -54,6 +56,8 @@ def item_menu(screen: BaseScreen, model: StatusModel, item: StatusItem) -> Menu:
     if item.part:
         has_ticks = model.has_ticks() and not model.unresponsive
         return _part_menu(screen, item.part, overview.health, has_ticks=has_ticks)
+    if item.member:
+        return _member_menu(screen, item.member, overview.health)
     if item.changes:
         return _change_menu(screen, item.changes, overview.time)
     if item.drops:
@@ -145,6 +149,22 @@ def _part_actions(
         yield from _node_rows(screen, health, has_ticks=has_ticks)
 
 
+def _member_menu(screen: BaseScreen, pod: str, health: Health) -> Menu:
+    def facts(width: int) -> list[Line]:
+        title, rows = database_rows(health, width, tr("POD"))
+        return [[(title, "dim")], *rows.get(pod, ())]
+
+    members = (member for members in health.plane.members.values() for member in members)
+    nodes = dict.fromkeys(member.node for member in members if member.pod == pod and member.node)
+    actions = [
+        logs_action(screen, tr("Follow the log of {pod}", pod=pod), f"{pod} ovn-central"),
+        _line_action(screen, tr("Show the Raft status of the northbound DB"), "nb status"),
+        _line_action(screen, tr("Show the Raft status of the southbound DB"), "sb status"),
+        *(object_row(screen, ObjectRef("Node", node)) for node in nodes),
+    ]
+    return Menu(f"Pod {pod}", actions, facts)
+
+
 def _component_rows(screen: BaseScreen, health: Health, *, has_ticks: bool) -> Iterator[Action]:
     for component in health.plane.components:
         note = cluster_rows.component_note(component)
@@ -154,7 +174,9 @@ def _component_rows(screen: BaseScreen, health: Health, *, has_ticks: bool) -> I
 
 
 def _node_rows(screen: BaseScreen, health: Health, *, has_ticks: bool) -> Iterator[Action]:
-    for node, mark, facts in cluster_rows.node_notes(health):
+    for chassis, mark in cluster_rows.signed_nodes(health):
+        node = chassis.node
+        facts = cluster_rows.node_facts(chassis)
         submenu = ObjectMenu(screen, ObjectRef("Node", node), facts)
         yield Action(
             node, note=[mark, (facts, "dim")][not has_ticks :], submenu=submenu, group=ActionGroup.RELATED

@@ -103,7 +103,7 @@ def highlight_packet(text: str) -> Line:
     return [
         (parts["time"], "dim"),
         (parts["endpoint"] or "", "name"),
-        (parts["protocol"], "accent"),
+        (parts["protocol"], "strong"),
         (parts["addresses"], "code"),
         (parts["rest"], "bad" if _FAILURE.search(parts["rest"]) else ""),
     ]

@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from tests.integration.screens.crawler.crawl import Limits, assert_no_defects
+from tests.integration.screens.crawler.flow_rules import assert_no_cut_words
 from tests.integration.screens.crawler.menu_rules import assert_menus_work
-from tests.integration.screens.crawler.starts import SIZES
+from tests.integration.screens.crawler.starts import CLUSTERS, SIZES
 
 SMALL, WIDE = SIZES
 
@@ -15,6 +16,12 @@ SMALL, WIDE = SIZES
 @pytest.mark.parametrize("starts", ["status namespace", "blocked acls"])
 async def test_the_keys_of_the_main_screens(starts: str) -> None:
     await assert_no_defects("demo", SMALL, Limits(depth=1, budget=13, rows=4), *starts.split())
+
+
+@pytest.mark.sample(cases=1)
+@pytest.mark.parametrize("line", [":flows ovn-default", ":flows ovn-cluster", ":openflow kube-ovn-worker2"])
+async def test_no_word_is_cut_in_flows(line: str) -> None:
+    await assert_no_cut_words(CLUSTERS["demo"], [line], every=11)
 
 
 async def test_the_first_rows_of_a_recorded_cluster_on_a_wide_terminal() -> None:
@@ -28,7 +35,7 @@ async def test_the_first_rows_of_a_recorded_cluster_on_a_wide_terminal() -> None
         "status",
         "pods,groups",
         "blocked,dns,tables,outside",
-        "datapaths,acls,openflow,logical openflow",
+        "datapaths,acls,openflow,logical openflow,registers",
         "fork,why,subnet,output",
         "changes,drops,netpol",
     ],

@@ -55,7 +55,7 @@ async def test_shown_and_folded_rules_are_the_total_in_two_states(running: Runni
         ]
         traffic = rules.renderer.traffic([rule for group in folded for rule in group.rules])
         assert traffic.packets == 0
-        assert len(first) == rules.page
+        assert sum(len(rules.row_lines(row)) for row in range(len(first))) == rules.page
         await driven.sees(f"{sum(len(group.rules) for group in folded)} more rules, without packets")
         await driven.press("z", "g")
         assert not rules.contents.folded
@@ -67,7 +67,7 @@ async def test_shown_and_folded_rules_are_the_total_in_two_states(running: Runni
 
 
 @pytest.mark.sample(cases=1)
-@pytest.mark.parametrize(("size", "text"), [((160, 48), ""), ((80, 24), " /outport")])
+@pytest.mark.parametrize(("size", "text"), [((160, 56), ""), ((80, 24), " /outport")])
 async def test_rules_that_fit_or_match_a_filter_are_not_folded(
     running: Running, size: tuple[int, int], text: str
 ) -> None:

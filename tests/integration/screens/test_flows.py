@@ -97,7 +97,11 @@ def test_flow_words(words: str, tables: list[int]) -> None:
     ("size", "table", "texts"),
     [
         ((80, 24), "ovn-cluster lr_in_policy", ("OWNER", "rerouted via 203.0.113.1  ")),
-        ((160, 48), "ovn-default ls_in_arp_rsp", ("OWNER", "replies with MAC 9a:64:e3:be:4a:ba  ")),
+        (
+            (160, 48),
+            "ovn-default ls_in_arp_rsp",
+            ("for default/client", "replies with MAC 9a:64:e3:be:4a:ba  "),
+        ),
     ],
 )
 async def test_owners_and_whole_addresses_fit(

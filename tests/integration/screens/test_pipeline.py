@@ -37,7 +37,7 @@ async def pipeline(
 @drives("list.choose", "list.bottom", "app.back")
 async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) -> None:
     async with pipeline(running) as driven:
-        await driven.sees("12 rows, 1,275 flows", "Vpc ovn-cluster", "Subnet ovn-default")
+        await driven.sees("12 rows, 1,275 flows", "router ovn-cluster Vpc", "switch ovn-default Subnet")
         await driven.press("G", "up", "up", "up")
         assert driven.heard(LineView.Moved)[-1].index == 8
         await driven.press("enter")
@@ -163,8 +163,10 @@ async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
         await driven.sees("8 ls_in_acl · priority 65532", "Table The highest matching ACL")
         await driven.press("escape", "tab")
         assert driven.app.focused is browser.tables
-        await driven.sees("Kube-OVN:")
+        await driven.sees("Why These ACLs", "more: Kube-OVN")
         await driven.press("right")
+        await driven.sees("Kube-OVN Egress")
+        await driven.run("Show its rules")
         assert driven.app.focused is browser.rules
         await driven.press("slash")
         await driven.paste("icmp6.type")

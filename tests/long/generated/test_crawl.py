@@ -6,6 +6,7 @@ import pytest
 
 from tests.integration.screens.conftest import immediate_second_reading, own_files
 from tests.integration.screens.crawler.crawl import Limits, assert_no_defects
+from tests.integration.screens.crawler.flow_rules import assert_no_cut_words
 from tests.integration.screens.crawler.form_rules import form_findings
 from tests.integration.screens.crawler.menu_rules import assert_menus_work
 from tests.integration.screens.crawler.starts import CLUSTERS, SIZES
@@ -24,6 +25,12 @@ async def test_three_keys_from_every_start(cluster: str, size: tuple[int, int]) 
 @pytest.mark.parametrize("size", SIZES)
 async def test_every_listed_action_runs(size: tuple[int, int]) -> None:
     await assert_menus_work(size, runs=True)
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("line", [":flows ovn-default", ":flows ovn-cluster", ":openflow kube-ovn-worker2"])
+async def test_no_word_is_cut_in_any_table_of_flows(line: str) -> None:
+    await assert_no_cut_words(CLUSTERS["demo"], [line])
 
 
 @pytest.mark.timeout(5400)

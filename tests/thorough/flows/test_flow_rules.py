@@ -47,7 +47,7 @@ from tests.support.folders import FIXTURES
 from tests.support.stored_flows import stored_flows
 
 SNAPSHOTS = [Path(demo_path()), *sorted(FIXTURES.rglob("*.kosnap"))]
-WIDTHS = (52, 77, 104)  # cells of a row: in 80 columns beside the tables, and alone; in 160 columns
+WIDTHS = (57, 77, 93)  # cells of a row: in 60, 80 and 160 columns
 
 
 @pytest.fixture(scope="module")
@@ -142,11 +142,13 @@ def repeated_rows(rows: TableRows[Any]) -> list[str]:
     texts = Counter[tuple[int, int | None, str]]()
     for width in WIDTHS:
         listed = list(described.values())
-        layout = rule_layout(listed, width, has_rates=True).for_rows(listed)
+        layout = rule_layout(listed, width, has_rates=True)
         for (index, member), row in described.items():
-            text = plain([*layout.lines(row)[0], *layout.counts(Traffic(999_999, 0.01))])
+            first, *others = map(plain, layout.lines(row))
+            text = first + plain(layout.counts(Traffic(999_999, 0.01)))
             assert cell_len(text) == cell_len(plain(layout.heading())) == width
-            texts[width, None if member is None else index, text] += 1
+            assert all(cell_len(other.rstrip()) <= cell_len(first) for other in others)
+            texts[width, None if member is None else index, "\n".join([text, *others])] += 1
     return [text for (*_, text), count in texts.items() if count > 1]
 
 
@@ -303,11 +305,12 @@ def test_a_register_finds_the_flows_that_use_any_of_its_bits() -> None:
     assert not test(line("ip", ALLOW))
 
 
-def test_a_row_is_whole_in_the_lines_that_it_needs() -> None:
-    row = RuleRow(
-        100, [Condition("from default/client, to pods of prod/np1, TCP 80")], "rerouted via 2001:db8::1"
-    )
-    layout = rule_layout([row], WIDTHS[0], has_rates=False)
-    assert "…" in plain(layout.lines(row)[0])
-    words = " ".join(map(plain, layout.lines(row, layout.height(row)))).split()
-    assert sorted(words) == sorted(f"100 {row.when} {row.action}".split())
+def test_a_long_row_breaks_between_its_clauses() -> None:
+    clauses = ("TCP 80", "from default/client", "to the pods of prod/np1")
+    row = RuleRow(100, list(map(Condition, clauses)), "rerouted via 2001:db8::1")
+    lines = rule_layout([row], WIDTHS[0], has_rates=False).lines(row)
+    assert [" ".join(plain(line).replace("->", "→").split()) for line in lines] == [
+        "100 TCP 80, from default/client,",
+        "to the pods of prod/np1",
+        "→ rerouted via 2001:db8::1",
+    ]

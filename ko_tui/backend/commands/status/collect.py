@@ -39,6 +39,7 @@ from ko_tui.backend.commands.status.subjects import (
     partly_read_nodes,
     unread_parts,
 )
+from ko_tui.backend.commands.status.subnets import network_use
 from ko_tui.backend.commands.status.suspects import (
     failed_nodes,
     faulty_nodes,
@@ -137,6 +138,7 @@ def _checked(
             crashes=result.crashes,
             plane=summarize_plane(model),
             chassis=chassis,
+            network=network_use(model),
             unread=unread_parts(result, chassis),
             partly_read=partly_read_nodes(result),
             basic_nodes=basic,

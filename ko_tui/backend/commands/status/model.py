@@ -8,6 +8,7 @@ from msgspec import Struct, field
 
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.pingers import PingCount
+from ko_tui.backend.commands.status.subnets import NetworkUse
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -104,6 +105,7 @@ class Health(Struct, frozen=True):
     )
     pings: Mapping[ProbeKind, PingCount] = {}
     drop_counters: Mapping[str, NodeCounters] = {}  # of the nodes that have any reading
+    network: NetworkUse | None = None  # None if the subnets were not listed
     started_at: float = 0.0  # by ``clock.now``
     databases_unknown: bool = False
     connections: PodConnections | None = None  # once they are traced

@@ -35,6 +35,7 @@ class AppState(Protocol):
     command_history: InputHistory
     trace_history: InputHistory
     demo_step: int
+    shows_syntax: bool
     save_folder: Path
 
     def choose_theme(self, name: str) -> bool: ...

@@ -32,6 +32,7 @@ SCREENS = {
     "acls": (":flows ovn-default ls_out_acl_eval",),
     "openflow": (":openflow kube-ovn-worker table=0", "right"),
     "logical openflow": (":openflow kube-ovn-worker2 stage=ls_out_acl_eval",),
+    "registers": (":flows vpc2", "R"),
     "why": (":why default/web-0",),
     "subnet": (":why Subnet/ovn-default",),
     "output": (":whois subnets",),

@@ -1,0 +1,51 @@
+"""The items that the lists of the Status screen consist of."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Sequence
+from typing import TYPE_CHECKING, NamedTuple
+
+from rich.cells import cell_len
+
+from ko_tui.render.glyphs import glyphs
+from ko_tui.render.lines import Line
+
+if TYPE_CHECKING:
+    from ko_tui.backend.commands.drops.counters import RuleDrops
+    from ko_tui.ovn.explain.changes.northbound import ObjectChange
+    from ko_tui.ovn.object_ref import ObjectRef
+    from ko_tui.render.status.cluster_rows import ClusterPart
+    from ko_tui.render.status.problems import ListedProblem
+
+
+class StatusItem(NamedTuple):
+    """A row of a ``section``; without a ``key``, its heading.
+
+    It stands for a problem, a part of the cluster, a drop, the changes of one object, an ``object`` with a ``note`` on
+    it, or the ``member`` pod of the databases. One that ``opens_network`` leads to the tree of all subnets.
+    """
+
+    section: str
+    key: Hashable = None
+    problem: ListedProblem | None = None
+    part: ClusterPart | None = None
+    drops: RuleDrops | None = None
+    changes: Sequence[ObjectChange] = ()
+    object: ObjectRef | None = None
+    note: str = ""
+    member: str = ""
+    opens_network: bool = False
+
+
+type Block = tuple[StatusItem, Sequence[Line]]
+
+
+def heading_line(title: str, note: str, width: int) -> Line:
+    """Return the heading of a section, with a line to the right edge."""
+    text = f" {glyphs().dot} {note} " if note else " "
+    return [(title, "head"), (text, "dim"), (glyphs().line * (width - cell_len(title + text)), "dim")]
+
+
+def line_count(blocks: Sequence[Block]) -> int:
+    """Return the lines of some blocks."""
+    return sum(len(lines) for _, lines in blocks)
