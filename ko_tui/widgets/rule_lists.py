@@ -13,7 +13,7 @@ from textual.strip import Strip
 from ko_tui.backend.model.flows.pipeline import RuleTable
 from ko_tui.ovn.output.dump_flows import Traffic
 from ko_tui.render.flows.clauses import GAP
-from ko_tui.render.flows.layout import PRIORITY, RuleLayout, rule_layout
+from ko_tui.render.flows.layout import OWNER_FROM, PRIORITY, RuleLayout, rule_layout
 from ko_tui.render.flows.outline import Outline, listed_groups, spare_lines, unfolded_groups
 from ko_tui.render.flows.rows import Position, RuleRow, TableRows, as_source
 from ko_tui.render.flows.table_list import TableColumns, TableGroup, grouped_tables
@@ -221,7 +221,8 @@ class RuleList[R](PaneList, TallRowView):
             first = self._first_position().group
             sample = range(len(self.table.groups))[max(0, first - SAMPLE_ROWS) : first + SAMPLE_ROWS]
             members = (Position(index, 0) for index in sample if self.table.groups[index].examples)
-            rows = list(map(self._row, (*map(Position, sample), *members)))
+            is_wide = self._width >= OWNER_FROM  # so most groups are unfolded
+            rows = list(map(self._row, (*map(Position, sample), *(members if is_wide else ()))))
             self._columns = rule_layout(rows, self._width, has_rates=self._has_rates)
         return self._columns
 

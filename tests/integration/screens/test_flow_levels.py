@@ -56,7 +56,7 @@ async def test_a_register_of_the_map_leads_to_its_flows(running: Running) -> Non
 async def test_a_flow_in_the_console_opens_its_card_and_its_table(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.command("sbctl lflow-list ovn-default")
-        await driven.sees("lines", "Pipeline: ingress")
+        await driven.sees("371 lines")
         await driven.settled()
         view = driven.app.screen.view
         view.move_to(next(index for index, text in enumerate(view.texts) if "@np1.prod && ip))" in text))

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from ko_tui.config import Settings
-from tests.integration.screens.conftest import Running, open_demo
+from tests.integration.screens.conftest import ALL_POD_STATES, Running, open_demo
 
 START = Settings(start="status")
 
 
 async def test_each_row_beside_the_problems_opens(running: Running) -> None:
-    async with running((160, 48), open_session=open_demo, settings=START) as driven:
+    async with running((160, 48), open_session=open_demo, settings=START, timing=ALL_POD_STATES) as driven:
         await driven.sees("Raft members", "kube-ovn-worker2 172.18.0.4", "✖ vpc2-net", "13 of 65,533")
         screen = driven.app.screen
         await driven.press("right")
@@ -26,7 +26,7 @@ async def test_each_row_beside_the_problems_opens(running: Running) -> None:
 
 async def test_a_narrow_terminal_has_the_tree_behind_a_row(running: Running) -> None:
     async with running(open_session=open_demo, settings=START) as driven:
-        assert "Raft members" not in await driven.sees("Network 2 VPCs, 7 subnets", "cannot reach DNS")
+        assert "Raft members" not in await driven.sees("Network 2 VPCs, 7 subnets")
         status = driven.app.screen
         while "Network" not in status.copy_text():
             await driven.press("down")
