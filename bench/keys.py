@@ -27,6 +27,10 @@ KEYS = {
     "first_visit": ["\x1b[B"] * 10,
     "step": ["\x1b[A"] * 10 + ["\x1b[B"] * 10 + ["\x1b[A"] * 10,
 }
+STEPS = ["\x1b[B"] * 20 + ["\x1b[A"] * 10
+STEP_MODE_LIMIT = (
+    1.2  # the CPU of a step in step mode, relative to a move of the baseline's cursor on the path
+)
 
 
 def read_for(program: Pty, seconds: float) -> None:
@@ -77,6 +81,10 @@ def measure(build: Path, size: tuple[int, int]) -> dict[str, float]:
                 figures[f"{name}.cpu"], figures[f"{name}.bytes"] = cost(program, keys)
             figures["open_menu.cpu"], figures["open_menu.bytes"] = opening_cost(program)
             assert "2 of 2 endpoints" in program.text(), program.text()
+            if " s step " in program.text():
+                cost(program, ["s"])
+                figures["step_mode.cpu"], figures["step_mode.bytes"] = cost(program, STEPS)
+                assert "Stage " in program.text(), program.text()
     return figures
 
 
@@ -84,10 +92,13 @@ def compare(baseline: Path, size: tuple[int, int]) -> None:
     """Print the figures for one size of the terminal."""
     rounds = [(measure(ROOT, size), measure(baseline, size)) for _ in range(ROUNDS)]
     for name in rounds[0][0]:
-        ours, theirs = (min(figures[name] for figures in build) for build in zip(*rounds, strict=True))
+        is_new = name not in rounds[0][1]
+        ours = min(figures[name] for figures, _ in rounds)
+        theirs = min(figures[name.replace("step_mode", "step") if is_new else name] for _, figures in rounds)
         label = f"keys.{size[0]}x{size[1]}.{name}"
         print(f"# {label}: {ours:.0f}, before {theirs:.0f}")
-        at_most(label, ours / theirs, SAME)
+        if name.endswith(".cpu") or not is_new:
+            at_most(label, ours / theirs, STEP_MODE_LIMIT if is_new else SAME)
 
 
 def main() -> None:

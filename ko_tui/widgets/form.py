@@ -174,9 +174,14 @@ class Field(Horizontal):
             field.cursor_position = len(text)
 
     def put(self, text: str) -> None:
-        """Replace the value without posting a Changed message."""
+        """Replace the value without posting a Changed message. If the user has not typed yet, typing replaces it."""
+        untouched = [
+            each for each in self.query(FieldInput) if each.has_focus and each.selected_text == each.value
+        ]
         with self.prevent(Input.Changed):
             self.value = text
+        for field in untouched:
+            field.select_all()
 
     def propose(self, text: str) -> None:
         """Show a value. While the user has just emptied the field, it stands in place of the hint."""

@@ -9,7 +9,7 @@ from textual import events
 from textual.geometry import Size
 
 from ko_tui.render.lines import Line
-from ko_tui.render.trace.strip import Box, DrawnStrip, draw_strip, strip_boxes
+from ko_tui.render.trace.strip import STRIP_ROWS, Box, DrawnStrip, draw_strip, strip_boxes
 from ko_tui.widgets.sized_text import SizedText
 
 if TYPE_CHECKING:
@@ -24,6 +24,7 @@ class PathStrip(SizedText):
 
     def __init__(self, view: RailView) -> None:
         super().__init__(self._strip_lines, id="strip")
+        self.styles.height = STRIP_ROWS
         self._view = view
         self._path: WholePath | None = None
         self._boxes: Sequence[Box] = ()

@@ -15,7 +15,7 @@ from ko_tui.util.regex import regex
 NameKind = Literal["set", "group", "port", "register", "field", "action"]
 
 _TOKEN = regex(
-    r'"(?:[^"\\]|\\.)*"|/\*.*?\*/|[$@][\w.]+|ip\.ttl--|(?<![\w.:])[a-z][\w.]*+(?:\[[\d.]+\])?(?![:=])'
+    r'"(?:[^"\\]|\\.)*"|/\*.*?\*/|[$@][\w.]+|ip\.ttl--|(?<![\w.:=])[a-z][\w.]*+(?:\[[\d.]+\])?(?![:=])'
 )
 _BEFORE_PORTS = ("inport", OUTPORT, "is_chassis_resident", "mirror")
 

@@ -34,6 +34,8 @@ if TYPE_CHECKING:
 
 SELECTED: Tone = "cursor"
 _GAP = 2
+_AROUND = {"": ("", ""), "first": ("(", ""), "next": (" || ", ""), "last": (" || ", ")")}
+_PART_END = regex(r"(?<=;|&) ")
 _CONTINUES = regex(r"next|output|drop|reject|ct_|.*\{")  # or it ends the packet in its own way
 _PLAIN_ACTION = regex(
     r"next;|[^(){]* (?:=|<->) [^(){]*;|[^ ]+ = \w+\(\);|ip\.ttl--;"
@@ -74,8 +76,8 @@ def match_rows(
         return packed([text, [(priority, "dim")]], width)
     pairs: list[tuple[Line, Line]] = [([(priority, "dim")], [(tr("THIS PACKET"), "dim")])]
     for clause in clauses:
-        joiner: Piece = ("|| " if clause.is_alternative else "", "dim")
-        source = [_sign(clause), (" ", ""), joiner, *code(str(clause.term), selected)]
+        before, after = _AROUND[clause.alternative]
+        source = [_sign(clause), (f" {before}", "dim"), *code(str(clause.term), selected), (after, "dim")]
         pairs.append((source, _reading(clause, stages, index, facts)))
     return side_by_side(pairs, width)
 
@@ -131,12 +133,25 @@ def side_by_side(pairs: Sequence[tuple[Line, Line]], width: int) -> list[Line]:
     rows: list[Line] = []
     for (left, right), size in zip(pairs, sizes, strict=True):
         if size > column:
-            rows += fold(left, width, hanging=2 * _GAP)
+            first, *others = (
+                packed(_statements(left), width - 2 * _GAP, " ") if size - _GAP > width else [left]
+            )
+            rows += [first, *([(" " * 2 * _GAP, ""), *row] for row in others)]
             indent = column if column + cell_len(plain(right)) <= width else 2 * _GAP
             rows += fold([(" " * indent, ""), *right], width, hanging=indent) if plain(right) else ()
         else:
             rows += fold([*left, (padded("", column - size + _GAP), ""), *right], width, hanging=column)
     return rows
+
+
+def _statements(line: Line) -> list[Line]:
+    """Split a line of code after each ``;`` and ``&&``."""
+    parts: list[list[Piece]] = [[]]
+    for text, tone in line:
+        first, *others = _PART_END.split(text)
+        parts[-1].append((first, tone))
+        parts += ([(other, tone)] for other in others)
+    return [*parts]
 
 
 def _sign(clause: MatchClause) -> Piece:
@@ -150,7 +165,10 @@ def _reading(clause: MatchClause, stages: Sequence[ExplainedStage], index: int, 
     """Return the values of the packet that a clause tests."""
     inner = clause.term.term if isinstance(clause.term, Not) else clause.term
     if isinstance(inner, ChassisResident):
-        return [(tr("depends on the node that has the packet"), "dim")]
+        if clause.holds is None:
+            return [(tr("depends on the node that has the packet"), "dim")]
+        is_here = clause.holds == (inner is clause.term)
+        return [(tr("that port is on this node") if is_here else tr("that port is on another node"), "")]
     known = [value for value in clause.values if value.value != UNKNOWN]
     if not known:
         return [(tr("does not match") if clause.holds is False else tr("value unknown"), "dim")]

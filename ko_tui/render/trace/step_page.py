@@ -135,8 +135,7 @@ def _purpose(path: WholePath, index: int) -> Iterator[CardEntry]:
     tone = effect_tone(stage)
     effect = one_line(stage.effect.text) + tier_note(*path.locate(index))
     here: Line = [(effect, "strong" if tone in ("", "dim") else tone)]
-    built_in = text_lines(*(action.text for action in stage.actions if not action.source))
-    yield CardEntry(tr("Here"), [here, *built_in, *owner_entry(stage).items])
+    yield CardEntry(tr("Here"), [here, *owner_entry(stage).items])
 
 
 def _kept(stages: Sequence[ExplainedStage], index: int) -> CardEntry:

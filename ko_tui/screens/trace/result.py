@@ -72,6 +72,7 @@ class TraceScreen(VerdictScreen):
         "✖": N_("fails here"),
         "?": N_("not checked"),
         "✔": N_("the clause matches"),
+        "·": N_("an alternative that does not match"),
         "◆": N_("differs from the last trace"),
     }
     commands: ClassVar[tuple[Command, ...]] = (

@@ -132,7 +132,7 @@ def test_a_defect_is_told_in_a_line_and_its_details_go_to_a_file(tmp_path: Path)
         "sys.exit(main(['--demo']))\n"
     )
     with Terminal([PROGRAM[0], "-c", broken], tmp_path) as terminal:
-        terminal.wait("Tour 1/7")
+        terminal.wait("Tour 1/8")
         terminal.keys("2", "T")
         shown = terminal.wait("ended with status 70")
         assert "a defect of ko-tui itself: ValueError: of nobody" in shown and "crash.log" in shown

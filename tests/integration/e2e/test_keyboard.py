@@ -33,7 +33,7 @@ def test_a_defect_of_the_reader_is_told_in_a_line(tmp_path: Path) -> None:
         "sys.exit(main(['--demo']))\n"
     )
     with Pseudoterminal(tmp_path, [PROGRAM[0], "-c", broken]) as terminal:
-        terminal.until(lambda text: "Tour 1/7" in text)
+        terminal.until(lambda text: "Tour 1/8" in text)
         terminal.type(b"j")
         while not terminal.ended():
             terminal.read(0.05)
@@ -62,17 +62,17 @@ def test_a_key_after_another_context_waits_for_its_screens(tmp_path: Path) -> No
 
 def test_what_another_program_has_written_is_redrawn(tmp_path: Path) -> None:
     with Pseudoterminal(tmp_path) as terminal:
-        shown = terminal.until(lambda text: "Tour 1/7" in text and "cannot reach DNS" in text)
+        shown = terminal.until(lambda text: "Tour 1/8" in text and "cannot reach DNS" in text)
         overwritten = shown.splitlines()[0][:30]
         terminal.written += b"\x1b[1;1HBroadcast message from root"
         assert "Broadcast" in terminal.text()
         terminal.type(b"\x0c")
-        terminal.until(lambda text: text.splitlines()[0].startswith(overwritten) and "Tour 1/7" in text)
+        terminal.until(lambda text: text.splitlines()[0].startswith(overwritten) and "Tour 1/8" in text)
 
 
 def test_sigcont_alone_does_not_set_up_the_terminal_again(tmp_path: Path) -> None:
     with Pseudoterminal(tmp_path) as terminal:
-        terminal.until(lambda text: "Tour 1/7" in text)
+        terminal.until(lambda text: "Tour 1/8" in text)
         os.kill(terminal.pid, signal.SIGCONT)
         terminal.type(b"4")
         terminal.until(lambda text: "› Flows" in text)
@@ -81,7 +81,7 @@ def test_sigcont_alone_does_not_set_up_the_terminal_again(tmp_path: Path) -> Non
 
 def test_a_resized_terminal_gets_every_cell_again(tmp_path: Path) -> None:
     with Pseudoterminal(tmp_path) as terminal:
-        terminal.until(lambda text: "Tour 1/7" in text)
+        terminal.until(lambda text: "Tour 1/8" in text)
         before = len(terminal.written)
         set_size(terminal._terminal, (80, 23))
         terminal.until(lambda _: b"4 Flows" in terminal.written[before:])
@@ -89,7 +89,7 @@ def test_a_resized_terminal_gets_every_cell_again(tmp_path: Path) -> None:
 
 def test_mouse_reports_are_turned_off_and_on(tmp_path: Path) -> None:
     with Pseudoterminal(tmp_path) as terminal:
-        terminal.until(lambda text: "Tour 1/7" in text)
+        terminal.until(lambda text: "Tour 1/8" in text)
         before = len(terminal.written)
         terminal.type(b":mouse\r:mouse\r")
         terminal.until(lambda _: all(mode in terminal.written[before:] for mode in (b"[?1000l", b"[?1000h")))

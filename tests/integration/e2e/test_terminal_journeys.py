@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.e2e, needs_tmux]
 
 def test_the_demo_needs_nothing(tmp_path: Path) -> None:
     with Terminal([*PROGRAM, "--demo"], tmp_path) as terminal:
-        terminal.wait("Dropping now", "snapshot", "Tour 1/7")
+        terminal.wait("Dropping now", "snapshot", "Tour 1/8")
         compose(terminal)
         terminal.keys("j", "j")  # the router, then its first stage
         terminal.wait("lr_in_ip_routing", "by the longest prefix")

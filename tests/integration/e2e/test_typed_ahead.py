@@ -59,7 +59,7 @@ def test_journeys_typed_in_one_piece_end_at_the_same_place(tmp_path: Path) -> No
     (tmp_path / "fast").mkdir()
     with Pseudoterminal(tmp_path / "slow") as slow, Pseudoterminal(tmp_path / "fast") as fast:
         for terminal in (slow, fast):
-            terminal.until(lambda text: "Tour 1/7" in text)
+            terminal.until(lambda text: "Tour 1/8" in text)
             terminal.type(b"2")
             terminal.until(lambda text: "49 items" in text)
         for journey in JOURNEYS:

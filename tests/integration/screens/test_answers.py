@@ -36,4 +36,4 @@ async def test_a_key_without_effect_says_why_and_the_guide_returns(running: Runn
         await driven.press("9")
         await driven.sees("The tabs are 1 to 4.")
         await driven.press("k", "j")
-        await driven.sees("Tour 2/7")
+        await driven.sees("Tour 2/8")

@@ -307,7 +307,7 @@ async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
 
 async def test_the_dashboard_of_the_demo_suggests_no_key_that_it_refuses(running: Running) -> None:
     async with running(open_session=open_demo, dashboard=True) as driven:
-        assert "Tour 1/7" not in driven.text()
+        assert "Tour 1/8" not in driven.text()
         await driven.press("question_mark")
         await driven.sees("All actions")
         assert not any(action.key.startswith(":") for action in driven.app.screen.menus.view.actions)

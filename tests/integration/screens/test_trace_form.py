@@ -35,6 +35,17 @@ async def test_a_trace_that_fails_shows_the_form(running: Running, line: str, er
         await driven.until(lambda: driven.app.screen.focused_field == "source")
 
 
+async def test_typing_replaces_the_protocol_that_a_choice_has_put_in(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command("trace from default/client")
+        await driven.sees("Preview", "[default/client")
+        await driven.settled()
+        await driven.type("gateway")
+        await driven.press("tab", *"tcp")
+        form = driven.app.screen
+        assert (form.field("destination").value, form.field("protocol").value) == ("10.16.0.1", "tcp")
+
+
 async def test_a_port_in_the_destination_replaces_that_of_the_last_trace(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.traced("client prod/db-0 tcp 5432")

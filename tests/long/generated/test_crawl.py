@@ -10,6 +10,8 @@ from tests.integration.screens.crawler.flow_rules import assert_no_cut_words
 from tests.integration.screens.crawler.form_rules import form_findings
 from tests.integration.screens.crawler.menu_rules import assert_menus_work
 from tests.integration.screens.crawler.starts import CLUSTERS, SIZES
+from tests.integration.screens.crawler.step_rules import step_findings
+from tests.support.step_pages import DEMO_TRACES
 
 __all__ = ["immediate_second_reading", "own_files"]
 
@@ -31,6 +33,13 @@ async def test_every_listed_action_runs(size: tuple[int, int]) -> None:
 @pytest.mark.parametrize("line", [":flows ovn-default", ":flows ovn-cluster", ":openflow kube-ovn-worker2"])
 async def test_no_word_is_cut_in_any_table_of_flows(line: str) -> None:
     await assert_no_cut_words(CLUSTERS["demo"], [line])
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("size", SIZES)
+@pytest.mark.parametrize("line", DEMO_TRACES)
+async def test_each_stage_is_explained_and_each_name_opens(line: str, size: tuple[int, int]) -> None:
+    assert not [finding async for finding in step_findings(line, size)]
 
 
 @pytest.mark.timeout(5400)

@@ -50,6 +50,11 @@ def listing(*lines: str, label: str = "") -> View:
             [Pane("a", ("row", *BLANK), label="2 folded")],
             [Pane("a", ("row", *BLANK), label="20 folded")],
         ),
+        (
+            "stages are folded above a blank row",
+            [Pane("a", ("row", ""), label="Path · 37 stages · 20 folded")],
+            [Pane("a", ("row", "row"), label="Path · 37 stages · 20 folded")],
+        ),
         ("empty without a reason", [Pane("a", BLANK)], [Pane("a", ("No drops.", *BLANK))]),
         (
             "shown plus folded is not the total",

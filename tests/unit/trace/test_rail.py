@@ -29,13 +29,14 @@ from ko_tui.render.trace.head import head_lines
 from ko_tui.render.trace.packet import state_lines
 from ko_tui.render.trace.rail import row_line, text_column
 from ko_tui.render.trace.stage_card import applicable_notes, brief_card, stage_entries
+from ko_tui.render.trace.strip import STRIP_ROWS
 from ko_tui.render.trace.verdict import note_lines
 from tests.unit.explain_fixtures import VERSIONS, traces
 
 OLD, NEW = VERSIONS
 WIDTH = 76  # inside a panel of 80 columns
 CARD_ROWS = 5
-RAIL_AND_HEAD_ROWS = 10  # of 24
+RAIL_AND_HEAD_ROWS = 24 - 4 - STRIP_ROWS - 1 - CARD_ROWS  # less the bars, and the title of the path
 
 
 @cache
@@ -189,7 +190,7 @@ def test_every_bit_has_words_for_both_values() -> None:
 )
 def test_the_stages_of_a_usual_path_fit_80x24(model: Cluster, line: str) -> None:
     result = traced(model, line)
-    *rows, _receiver = make_rail(result.explained).rows(Weight.CRUCIAL)
+    rows = make_rail(result.explained).rows(Weight.CRUCIAL)
     assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
 
 
@@ -259,8 +260,8 @@ def test_the_shortest_path_keeps_datapaths_and_acls_and_merges_the_checks(model:
     ]
     path = WholePath(result.showing(result.path.followed_by(*steps)))
     rows = path.rows(Weight.CRUCIAL)
-    datapaths = [path.stages[row.stage].datapath for row in rows if row.kind == "pipeline"]
-    assert datapaths == ["ovn-default", "ovn-cluster", "ovn-default"]
+    headings = [(path.stages[row.stage].datapath, row.has_egress) for row in rows if row.kind == "pipeline"]
+    assert headings == [("ovn-default", True), ("ovn-cluster", True), *[("ovn-default", False)] * 2]
     assert sum("_acl" in path.stages[row.stage].stage.name for row in rows if row.kind == "stage") == 2
     assert [row.kind for row in rows if row.step] == ["step", "checks"]
 
@@ -333,15 +334,16 @@ def test_a_value_gives_way_to_the_effect_of_its_stage() -> None:
     )
     effect = rail.stages[row.stage].effect.text
     room = text_column(WIDTH) + cell_len(effect)
-    endings = [plain(row_line(rail, row, room + spare)).partition(effect)[2].strip() for spare in (9, 14, 20)]
-    assert endings == ["reg4 +1", "sets reg4 +1", "reg4=10.96.0.10 +1"]
+    endings = [
+        plain(row_line(rail, row, room + spare)).partition(effect)[2].strip() for spare in (14, 19, 25)
+    ]
+    assert endings == ["reg4, 1 more", "sets reg4, 1 more", "reg4=10.96.0.10, 1 more"]
 
 
-def test_spare_rows_go_only_to_stages_that_do_something() -> None:
+def test_spare_rows_go_first_to_stages_that_do_something() -> None:
     rail = recorded("svc-dns-udp")
-    names = {rail.stages[index].stage.name for index in rail.by_weight()}
-    assert "ls_in_pre_acl" in names
-    assert "ls_in_pre_hairpin" not in names
+    names = [rail.stages[index].stage.name for index in rail.by_weight()]
+    assert names.index("ls_in_lb") < names.index("ls_in_pre_acl") < names.index("ls_in_pre_hairpin")
 
 
 def test_a_pitfall_is_shown_unasked_only_where_the_packet_is_lost() -> None:

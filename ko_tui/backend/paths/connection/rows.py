@@ -134,12 +134,13 @@ class WholePath(Struct, frozen=True, dict=True):
         return self.reply is not None and least is Weight.CRUCIAL
 
     def _reply_rows(self, least: Weight, revealed: Collection[int]) -> Iterator[RailRow]:
-        """Yield the rows of a lost reply, below a heading in place of its sender."""
+        """Yield the rows of a lost reply. With the least room, its only stages are the ``revealed`` ones."""
         if self.reply is None:
             return
         offset = len(self.request.stages)
         yield RailRow("reply", offset)
-        for row in self.reply.rows(least, {index - offset for index in revealed})[1:]:
+        own = {index - offset for index in revealed}
+        for row in self.reply.rows(least, own, only_revealed=least is Weight.CRUCIAL)[1:]:
             yield replace(row, stage=row.stage + offset)
 
     @property

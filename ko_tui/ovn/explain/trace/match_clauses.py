@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple
+from typing import Literal, NamedTuple
 
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register
 from ko_tui.ovn.explain.match import MatchContext
@@ -39,7 +39,7 @@ class MatchClause(NamedTuple):
     term: Expression
     holds: bool | None
     values: tuple[RegisterValue, ...]
-    is_alternative: bool = False  # to the clause before it
+    alternative: Literal["", "first", "next", "last"] = ""  # its place in a term with ||
     named_set: str = ""
 
 
@@ -65,8 +65,10 @@ def match_clauses(
     clauses: list[MatchClause] = []
     for term in terms(tree):
         if isinstance(term, Or):
-            first, *others = (_clause(part, held.get(part), stage, context) for part in term.terms)
-            clauses += [first, *(other._replace(is_alternative=True) for other in others)]
+            first, *others, last = (_clause(part, held.get(part), stage, context) for part in term.terms)
+            clauses.append(first._replace(alternative="first"))
+            clauses += (other._replace(alternative="next") for other in others)
+            clauses.append(last._replace(alternative="last"))
         else:
             clauses.append(_clause(term, True, stage, context))
     return clauses

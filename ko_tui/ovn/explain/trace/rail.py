@@ -75,11 +75,16 @@ class Rail(Struct, frozen=True, dict=True):
             return effect
         return self.outcome.verdict.effect if self.outcome is not None else Effect.MAY_STOP
 
-    def rows(self, least: Weight, revealed: Collection[int] = ()) -> list[RailRow]:
-        """Return the rows for the stages of at least this weight, and for the ``revealed`` ones."""
+    def rows(
+        self, least: Weight, revealed: Collection[int] = (), *, only_revealed: bool = False
+    ) -> list[RailRow]:
+        """Return the rows for the ``revealed`` stages, and unless ``only_revealed``, for those of at least this weight."""
         if not self.stages:
             return []
-        middle = self._pipeline_rows(least, revealed)
+        weighty = (
+            () if only_revealed else (index for index in self._listed(least) if self._is_shown(index, least))
+        )
+        middle = self._pipeline_rows(least, {*revealed, *weighty})
         before = (RailRow("step", 0, step) for step in self.trace.steps_before)
         after = (RailRow("step", self.path[-1], step) for step in self.trace.steps_after)
         return [RailRow("sender", 0), *before, *middle, *after, RailRow("receiver", self.path[-1])]
@@ -122,15 +127,19 @@ class Rail(Struct, frozen=True, dict=True):
         previous = self.stages[index - stage.distance].node if index >= stage.distance else ""
         return bool(previous and stage.node) and previous != stage.node
 
-    def _pipeline_rows(self, least: Weight, revealed: Collection[int]) -> Iterator[RailRow]:
+    def _listed(self, least: Weight) -> Sequence[int]:
+        """Return the stages whose pipelines have a heading. Those of copies need much room."""
+        return range(len(self.stages)) if least <= Weight.DETAIL else self.path
+
+    def _pipeline_rows(self, least: Weight, shown: Collection[int]) -> Iterator[RailRow]:
         """Yield each pipeline of the path below its heading, and then one row for the folded stages of copies."""
-        listed = {*self.path, *revealed}
-        indexes = [index for index in range(len(self.stages)) if least <= Weight.DETAIL or index in listed]
+        listed = {*self._listed(least), *shown}
+        indexes = [index for index in range(len(self.stages)) if index in listed]
         sections: list[list[RailRow]] = []
         for _, run in groupby(
             indexes, key=lambda index: (id(self.stages[index].block), self.stages[index].node)
         ):
-            heading, *rows = self._section(list(run), least, revealed)
+            heading, *rows = self._section(list(run), shown)
             if least is Weight.CRUCIAL and sections and not rows and self._can_join(sections[-1][0], heading):
                 ingress = sections[-1][0]
                 sections[-1][0] = replace(ingress, folded=ingress.folded + heading.folded, has_egress=True)
@@ -140,11 +149,11 @@ class Rail(Struct, frozen=True, dict=True):
         if copies := self._count(set(range(len(self.stages))).difference(indexes)):
             yield RailRow("copies", self.path[-1], folded=copies)
 
-    def _section(self, members: Sequence[int], least: Weight, revealed: Collection[int]) -> list[RailRow]:
-        """Return the heading of a pipeline, and the rows of its stages."""
-        shown = [index for index in members if index in revealed or self._is_shown(index, least)]
-        heading = RailRow("pipeline", members[0], folded=self._count(members) - self._count(shown))
-        return [heading, *(RailRow("stage", index) for index in shown)]
+    def _section(self, members: Sequence[int], shown: Collection[int]) -> list[RailRow]:
+        """Return the heading of a pipeline, and the rows of its ``shown`` stages."""
+        folded = self._count(index for index in members if index not in shown)
+        stages = (RailRow("stage", index) for index in members if index in shown)
+        return [RailRow("pipeline", members[0], folded=folded), *stages]
 
     def _count(self, indexes: Iterable[int]) -> int:
         return sum(not self.stages[index].is_idle_tier for index in indexes)

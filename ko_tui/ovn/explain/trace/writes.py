@@ -12,7 +12,6 @@ from ko_tui.ovn.explain.dataflow import (
     is_register,
     registers_set,
     share_bits,
-    values_set,
 )
 from ko_tui.ovn.explain.flow_names import find_names
 from ko_tui.ovn.explain.match import MatchContext
@@ -44,10 +43,9 @@ def stage_writes(stages: Sequence[ExplainedStage], index: int, context: MatchCon
     stage = stages[index]
     # A match reveals the state that the conntrack action of an earlier stage has set.
     written = {each.name: each for each in stage.registers if each.name != CT_STATE}
-    if values_set(stage, CT_STATE) and stage.effect.key.startswith("tracked."):
-        following = next(later_stages(stages, index), None)
-        state = UNKNOWN if following is None else stages[following].packet_before.get(CT_STATE, UNKNOWN)
-        written[CT_STATE] = register_value(CT_STATE, state, context)
+    if stage.effect.key.startswith("tracked.") and (following := next(later_stages(stages, index), None)):
+        state = stages[following].packet_before.get(CT_STATE, UNKNOWN)
+        written |= {CT_STATE: register_value(CT_STATE, state, context)} if state != UNKNOWN else {}
     writes = (
         Write(after, *_held_before(stages, index, name), *_next_use(stages, index, name, context))
         for name, after in written.items()

@@ -31,7 +31,7 @@ REFUSAL = re.compile(
 
 def check_view(view: View) -> Iterator[Finding]:
     """Yield what is wrong with a view, whatever led to it."""
-    for rule in (cuts, folds, empty_panes, totals, repetitions):
+    for rule in (cuts, folds, folded_stages, empty_panes, totals, repetitions):
         yield from rule(view)
 
 
@@ -70,6 +70,13 @@ def folds(view: View) -> Iterator[Finding]:
             if (fold := FOLDED.search(text)) and 0 < int(fold[fold.lastindex or 0]) <= pane.blank_rows - 1:
                 text = f"{text} ({pane.blank_rows} blank)"
                 yield Finding("cut", "folded while rows are blank", _where(view, pane), text)
+
+
+def folded_stages(view: View) -> Iterator[Finding]:
+    """Yield the paths that fold any stage above a blank row."""
+    for pane in view.panes:
+        if pane.blank_rows and re.search(r"stages.* \d+ folded", pane.label):
+            yield Finding("cut", "stages are folded above a blank row", _where(view, pane), pane.label)
 
 
 def empty_panes(view: View) -> Iterator[Finding]:
