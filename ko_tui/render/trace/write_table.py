@@ -57,8 +57,8 @@ def write_rows(
     left = max(LABEL_CELLS, *(cell_len(label[0]) + _GAP for label, _, _ in table))
     right = max(cell_len(reader[0]) for _, _, reader in table)
     rows: list[Line] = []
-    for label, parts, reader in table:
-        first, *others = _values(parts, reader, width - left, width - left - right)
+    for label, change, reader in table:
+        first, *others = _values(change, reader, width - left, width - left - right)
         rows.append([label, (" " * (left - cell_len(label[0])), ""), *first])
         rows += ([(" " * left, ""), *row] for row in others)
     notes = other_readers(stages, index, writes, facts)

@@ -78,7 +78,7 @@ class Rail(Struct, frozen=True, dict=True):
     def rows(
         self, least: Weight, revealed: Collection[int] = (), *, only_revealed: bool = False
     ) -> list[RailRow]:
-        """Return the rows for the ``revealed`` stages, and unless ``only_revealed``, for those of at least this weight."""
+        """Return the rows for the stages of at least this weight and the ``revealed`` ones, or only for those."""
         if not self.stages:
             return []
         weighty = (
