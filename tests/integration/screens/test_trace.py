@@ -408,7 +408,9 @@ async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
     async with running((100, 40), open_session=open_model, settings=chinese) as driven:
         await driven.traced("default/server prod/api-6b9f7 tcp 80")
         await driven.press("enter")
-        shown = await driven.sees("匹配", "动作", "在表 3 中设置")
+        shown = await driven.sees("匹配", "动作")
+        await driven.press("down", "down", "enter")  # its registers
+        shown += await driven.sees("在表 3 中设置")
         assert not any(word in shown for word in (" Match", " Reads", "table 4"))
 
 
