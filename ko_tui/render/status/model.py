@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
 
+CARD_LINES = 14
 MIN_SECTION = 4  # lines, with its heading
 
 
@@ -101,6 +102,12 @@ class StatusModel:
             return None
         findings = (entry.check for entry in self.assessment.entries)
         return NetworkTree(overview.health.network, findings, overview.subnet_of_pod)
+
+    def network_facts(self, width: int) -> list[Line]:
+        """Return as much of the tree as a card has room for."""
+        tree = self.network()
+        blocks = tree.section(width, CARD_LINES)[1:] if tree else []
+        return [line for _, lines in blocks for line in lines]
 
     def inventory_blocks(self, width: int, height: int) -> list[Block]:
         """Return the Raft members, the nodes and the network, as far as they fit in ``height`` lines."""

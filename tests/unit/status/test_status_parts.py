@@ -169,7 +169,7 @@ def test_changes_are_grouped_by_object_and_get_the_room_that_is_left() -> None:
     model.changes = RecentChanges(
         [ObjectChange(1, 1, NOW, each, [], parts=["VIP added"]) for each in objects]
     )
-    for height, count in ((9, 0), (12, 3), (40, 9)):
+    for height, count in ((10, 0), (13, 3), (40, 9)):
         blocks = model.blocks(76, height)
         assert [len(item.changes) for item, _ in blocks if item.changes] == [3] * count
         assert sum(len(lines) for _, lines in blocks) <= height
