@@ -1,4 +1,4 @@
-"""The Raft members and the nodes, for the room that a large terminal has beside the problems."""
+"""The Raft members, the nodes and the components, for the room that a large terminal has beside the problems."""
 
 from __future__ import annotations
 
@@ -9,9 +9,10 @@ from rich.cells import cell_len
 
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.cells import short_hosts
+from ko_tui.render.folding import fold
 from ko_tui.render.glyphs import glyphs
-from ko_tui.render.lines import Line, cut, padded
-from ko_tui.render.status.cluster_rows import node_facts, signed_nodes
+from ko_tui.render.lines import Line, Piece, cut, padded
+from ko_tui.render.status.cluster_rows import component_note, node_facts, signed_nodes
 from ko_tui.render.status.databases import NARROW, database_rows
 from ko_tui.render.status.items import Block, StatusItem, heading_line
 from ko_tui.render.status.signs import sign
@@ -47,11 +48,10 @@ def node_section(health: Health, width: int, height: int, *, has_ticks: bool) ->
     blocks: list[Block] = [
         (StatusItem("nodes", part="nodes"), [heading_line(tr("Nodes"), f"{total:,}", width)])
     ]
-    for chassis, (glyph, tone) in nodes:
+    for chassis, mark in nodes:
         name = cut(names.get(one_line(chassis.node), ""), name_width, middle=True)
-        mark = (f"{sign('info')[0]} ", sign("info")[1]) if tone == "good" and not has_ticks else (glyph, tone)
         line: Line = [
-            mark,
+            _mark(mark, has_ticks=has_ticks),
             (padded(name, name_width + 2), "name"),
             *_node_cells(chassis, width - name_width - 4),
         ]
@@ -65,6 +65,29 @@ def node_section(health: Health, width: int, height: int, *, has_ticks: bool) ->
             (StatusItem("nodes", "more", part="nodes"), [[(f"{glyphs().closed} ", "accent"), (text, "dim")]])
         )
     return blocks
+
+
+def component_section(health: Health, width: int, *, has_ticks: bool) -> list[Block]:
+    """Return a heading and a row for each component; nothing if none was read."""
+    components = health.plane.components
+    name_width = max((cell_len(one_line(each.name)) for each in components), default=0) + 2
+    blocks: list[Block] = []
+    for component in components:
+        mark, note = component_note(component)
+        line: Line = [
+            _mark(mark, has_ticks=has_ticks),
+            (padded(one_line(component.name), name_width), "name"),
+            note,
+        ]
+        blocks.append((StatusItem("components", component.name, component=component), fold(line, width)))
+    heading = StatusItem("components", part="components"), [heading_line(tr("Components"), "", width)]
+    return [heading, *blocks] if blocks else []
+
+
+def _mark(mark: Piece, *, has_ticks: bool) -> Piece:
+    """Return a sign with its space. A result that is partial or old has no tick."""
+    glyph, tone = sign("info")
+    return (f"{glyph} ", tone) if mark[1] == "good" and not has_ticks else mark
 
 
 def _node_cells(chassis: ChassisHealth, width: int) -> Line:

@@ -12,8 +12,8 @@ from ko_tui.render.status import problems
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.cluster_rows import PART_TITLES, network_row, part_row, pod_figure
 from ko_tui.render.status.drops import drop_rows, drops_note, no_drops_text
-from ko_tui.render.status.inventory import member_section, node_section
-from ko_tui.render.status.items import Block, StatusItem, heading_line, line_count
+from ko_tui.render.status.inventory import component_section, member_section, node_section
+from ko_tui.render.status.items import Block, StatusItem, heading_line, line_count, with_gaps
 from ko_tui.render.status.network import NetworkTree
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.problem_list import problem_rows
@@ -110,7 +110,7 @@ class StatusModel:
         return [line for _, lines in blocks for line in lines]
 
     def inventory_blocks(self, width: int, height: int) -> list[Block]:
-        """Return the Raft members, the nodes and the network, as far as they fit in ``height`` lines."""
+        """Return the Raft members, nodes, subnets and components, as far as they fit in ``height`` lines."""
         if height < MIN_SECTION:
             return []
         health = self.assessment.overview.health
@@ -125,7 +125,10 @@ class StatusModel:
         network = tree.section(width, room - for_nodes) if tree else []
         room -= line_count(network)
         nodes = node_section(health, width, room, has_ticks=has_ticks) if room >= MIN_SECTION else []
-        return [*members, *nodes, *network]
+        components = component_section(health, width, has_ticks=has_ticks)
+        if line_count([*nodes, *components]) > room:
+            components = []
+        return with_gaps((members, nodes, network, components), height)
 
     def _cluster_blocks(self, width: int) -> Iterator[Block]:
         overview = self.assessment.overview

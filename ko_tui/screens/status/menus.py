@@ -37,6 +37,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.backend.commands.status.model import Health
+    from ko_tui.backend.network.control_plane.workloads import ComponentHealth
     from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
 TABLES = "status -o wide"
@@ -56,6 +57,8 @@ def item_menu(screen: BaseScreen, model: StatusModel, item: StatusItem) -> Menu:
     if item.part:
         has_ticks = model.has_ticks() and not model.unresponsive
         return _part_menu(screen, item.part, overview.health, has_ticks=has_ticks)
+    if item.component:
+        return _component_menu(screen, item.component, overview.health)
     if item.member:
         return _member_menu(screen, item.member, overview.health)
     if item.changes:
@@ -168,8 +171,7 @@ def _member_menu(screen: BaseScreen, pod: str, health: Health) -> Menu:
 def _component_rows(screen: BaseScreen, health: Health, *, has_ticks: bool) -> Iterator[Action]:
     for component in health.plane.components:
         note = cluster_rows.component_note(component)
-        ref = ObjectRef(component.kind, component.name, namespace=_namespace_of(component.name, health))
-        submenu = partial(_component_menu, screen, ref, note)
+        submenu = partial(_component_menu, screen, component, health)
         yield Action(component.name, note=note[not has_ticks :], submenu=submenu, group=ActionGroup.RELATED)
 
 
@@ -187,7 +189,9 @@ def _namespace_of(component: str, health: Health) -> str:
     return health.plane.namespace if component == "ovn-central" else health.namespace
 
 
-def _component_menu(screen: BaseScreen, ref: ObjectRef, note: Line) -> Menu:
+def _component_menu(screen: BaseScreen, component: ComponentHealth, health: Health) -> Menu:
+    ref = ObjectRef(component.kind, component.name, namespace=_namespace_of(component.name, health))
+    note = cluster_rows.component_note(component)
     app = next((each.app for each in ALL_COMPONENTS if each.name == ref.name), ref.name)
     logs = logs_action(screen, tr("Follow its logs"), f"{ref.kind} {ref.name} {app}")
     return Menu(object_title(ref), [logs, *object_actions(screen, ref)], lambda _: [note[1:]])

@@ -17,7 +17,8 @@ async def test_each_row_beside_the_problems_opens(running: Running) -> None:
         for _ in screen.inventory.items:
             titles.add(screen.row_menu().title.partition(" ")[0])
             await driven.press("down")
-        assert titles >= {"Pod", "Node", "Vpc", "Subnet", "Network"}
+        assert titles >= {"Pod", "Node", "Vpc", "Subnet", "Network", "DaemonSet"}
+        screen.inventory.select([item.key for item in screen.inventory.items].index(("Subnet", "vlan100")))
         await driven.press("enter")
         await driven.sees("Subnet vlan100", "252 free")
         await driven.press("escape", "tab")

@@ -147,6 +147,7 @@ def repeated_rows(rows: TableRows[Any]) -> list[str]:
             first, *others = map(plain, layout.lines(row))
             text = first + plain(layout.counts(Traffic(999_999, 0.01)))
             assert cell_len(text) == cell_len(plain(layout.heading())) == width
+            assert "…" not in "".join([first, *others])
             assert all(cell_len(other.rstrip()) <= cell_len(first) for other in others)
             texts[width, None if member is None else index, "\n".join([text, *others])] += 1
     return [text for (*_, text), count in texts.items() if count > 1]
