@@ -185,11 +185,14 @@ class TraceMenus:
         reads = read_items(view.rail.stages, view.current_number)
         writes = [register_pieces(register, "") for register in registers_set(stage)]
         items = {item[0][0]: item for item in (*reads, *writes)}
+        names = watchable_names(stage)
+        keys = dict(zip((*names[-1:], *names[:1]), (Shortcut.LEFT, Shortcut.RIGHT), strict=False))
         actions = []
-        for name in watchable_names(stage):
+        for name in names:
             item = items.get(name, [(name, "")])
             note: Line = [(plain(item[2:]).strip(), "dim")]
-            actions.append(Action(plain(item[:2]), partial(self._follow_register, name), note=note))
+            key = None if view.is_stepping else keys.get(name)
+            actions.append(Action(plain(item[:2]), partial(self._follow_register, name), key, note))
         return Menu(tr("Follow a register or field"), actions, is_list=True)
 
     def _node_actions(self) -> Iterator[Action]:

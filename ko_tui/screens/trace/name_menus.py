@@ -15,6 +15,7 @@ from ko_tui.render.trace.write_table import stage_label
 from ko_tui.screens.frame.object_menu import object_row
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.menu import Action, ActionGroup, Menu
+from ko_tui.widgets.shortcuts import Shortcut
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.flow_names import FlowName
@@ -38,8 +39,14 @@ class NameMenus:
     def of_stage(self) -> Menu:
         """Return the list of the names of the selected stage."""
         names = page_names(self._path.rail, self._path.current_number, self._view.flow_facts)
+        keys = dict(zip((*names[-1:], *names[:1]), (Shortcut.PREVIOUS_NAME, Shortcut.PANE), strict=False))
         actions = [
-            Action(name.text, note=[(self._in_stage(name).kind, "dim")], submenu=partial(self.of_name, name))
+            Action(
+                name.text,
+                shortcut=keys.get(name),
+                note=[(self._in_stage(name).kind, "dim")],
+                submenu=partial(self.of_name, name),
+            )
             for name in names
         ]
         return Menu(tr("Names in this flow"), actions, is_list=True)
