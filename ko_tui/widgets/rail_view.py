@@ -263,7 +263,7 @@ class RailView(LineView, inherit_bindings=False):
         if not self.size.height:
             return
         if self._keeps_cursor_on_top:
-            self.scroll_to(y=self.cursor, animate=False, force=True)
+            self.scroll_to(y=self.cursor, animate=False, force=True, immediate=True)
             return
         room = max(1, self.page - len(self._card))
         top = round(self.scroll_y)

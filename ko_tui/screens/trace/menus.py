@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.endpoints import Endpoint
     from ko_tui.ovn.explain.model import ExplainedStage
     from ko_tui.screens.trace.rivals import StageRivals
+    from ko_tui.screens.trace.stepping import Stepper
     from ko_tui.screens.trace.verdict import VerdictScreen
     from ko_tui.widgets.trace_view import TraceView
 
@@ -49,10 +50,10 @@ class TraceMenus:
         screen: VerdictScreen,
         trace_view: TraceView,
         rivals: StageRivals,
+        stepper: Stepper,
         *,
         follow_register: Callable[[str], None],
         show_endpoint: Callable[[int], None],
-        stop_stepping: Callable[[], None],
     ) -> None:
         self._screen = screen
         self._trace_view = trace_view
@@ -60,8 +61,8 @@ class TraceMenus:
         self._rivals = rivals
         self._follow_register = follow_register
         self._show_endpoint = show_endpoint
-        self._stop_stepping = stop_stepping
-        self.names = NameMenus(screen, trace_view, follow_register)
+        self._stepper = stepper
+        self.names = NameMenus(screen, trace_view, follow_register, stepper.find_facts)
 
     def of_row(self) -> Menu:
         """Return the menu of the selected row. Each leads to that of the verdict."""
@@ -122,7 +123,7 @@ class TraceMenus:
             yield Action(tr("Show {name} as YAML", name=object_title(cause)), yaml, Shortcut.OBJECT)
 
     def _show_rivals(self) -> None:
-        self._stop_stepping()
+        self._stepper.stop()
         self._view.select(self._view.rail.deciding_row())
         self._rivals.action_why_not()
 

@@ -27,17 +27,25 @@ if TYPE_CHECKING:
 class NameMenus:
     """Makes the card of a name, and the list of all names."""
 
-    def __init__(self, screen: BaseScreen, view: TraceView, follow_register: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        screen: BaseScreen,
+        view: TraceView,
+        follow_register: Callable[[str], None],
+        find_facts: Callable[[], None],
+    ) -> None:
         self._screen = screen
         self._view = view
         self._path = view.rail_view
         self._follow_register = follow_register
+        self._find_facts = find_facts
 
     def _in_stage(self, name: FlowName) -> StageName:
         return StageName(name, self._path.rail.stages, self._path.current_number, self._view.flow_facts)
 
     def of_stage(self) -> Menu:
         """Return the list of the names of the selected stage."""
+        self._find_facts()
         names = page_names(self._path.rail, self._path.current_number, self._view.flow_facts)
         keys = dict(zip((*names[-1:], *names[:1]), (Shortcut.PREVIOUS_NAME, Shortcut.PANE), strict=False))
         actions = [

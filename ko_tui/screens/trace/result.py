@@ -25,6 +25,7 @@ from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.ovn.packet import Protocol
 from ko_tui.render.lines import plain
 from ko_tui.render.trace import export
+from ko_tui.render.trace.flow_code import stage_names
 from ko_tui.render.trace.watches import Watch, watchable_names
 from ko_tui.render.trace.whole_path import path_line
 from ko_tui.screens.flows.datapath_links import datapath_object
@@ -150,9 +151,9 @@ class TraceScreen(VerdictScreen):
             self,
             self.trace_view,
             self.rivals,
+            self.stepper,
             follow_register=self.follow_register,
             show_endpoint=self.show_endpoint,
-            stop_stepping=self.stepper.stop,
         )
         self._logical = result  # before the hosts are read
         self._pending_endpoint = 0  # its index, while its trace runs
@@ -188,7 +189,9 @@ class TraceScreen(VerdictScreen):
         return [action for action in self._menus.of_verdict().actions if action.command]
 
     def menu_opened(self) -> None:
-        self.stepper.find_facts()
+        stage = self.stages.selected_stage
+        if stage and any(name.kind in ("set", "group") for name in stage_names(stage)):
+            self.stepper.find_facts()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action in _IN_STEP_MODE and _IN_STEP_MODE[action] != self.stages.is_stepping:

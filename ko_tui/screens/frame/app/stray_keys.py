@@ -43,13 +43,12 @@ def handle_stray_key(screen: WorkerScreen, event: Key) -> bool:
 
 def _why_no_effect(screen: WorkerScreen, event: Key) -> str:
     """Return why a character, or a letter with ctrl or alt, has no effect; "" for other keys and for commands."""
-    if event.key in screen.active_bindings:
+    character = event.character if event.is_printable else ""
+    key = event.key if _WITH_MODIFIER.fullmatch(event.key) else character
+    if not key or key.isspace() or event.key in screen.active_bindings:
         return ""
-    if event.key in _HABITS and not screen.ko.dashboard:
-        return tr(_HABITS[event.key])
-    key = event.key if _WITH_MODIFIER.fullmatch(event.key) else event.character if event.is_printable else ""
-    if not key or key.isspace():
-        return ""
+    if key in _HABITS and not screen.ko.dashboard:
+        return tr(_HABITS[key])
     shortcuts = (command.shortcut for _, command in commands_here(screen) if command.shortcut)
     if screen.ko.dashboard and any(event.key in split_keys(shortcut.keys) for shortcut in shortcuts):
         return tr("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
