@@ -127,6 +127,8 @@ class RailView(LineView, inherit_bindings=False):
         if card or self._card:
             self._card = card
             self._set_height(len(self.rows))
+            if self._keeps_cursor_on_top:
+                self.scroll_to(y=self.cursor, animate=False, force=True, immediate=True)
             self.keep_cursor_in_sight()
             self.refresh()
 
@@ -173,6 +175,12 @@ class RailView(LineView, inherit_bindings=False):
 
     def line_below_cursor(self) -> int:
         return self.content_region.y - 1 if self.is_on_verdict else super().line_below_cursor()
+
+    def watch_cursor(self, old: int, new: int) -> None:
+        if self._keeps_cursor_on_top:  # the row is painted with its page, not above that of the old stage
+            self.post_message(self.Moved(self, new))
+        else:
+            super().watch_cursor(old, new)
 
     def selectable(self, index: int) -> bool:
         return not self.is_stepping or self.rows[index].kind == "stage"
@@ -260,10 +268,7 @@ class RailView(LineView, inherit_bindings=False):
 
     def keep_cursor_in_sight(self) -> None:
         """Scroll to the cursor and its card; on the first and last stage, also to the sender and the receiver."""
-        if not self.size.height:
-            return
-        if self._keeps_cursor_on_top:
-            self.scroll_to(y=self.cursor, animate=False, force=True, immediate=True)
+        if not self.size.height or self._keeps_cursor_on_top:
             return
         room = max(1, self.page - len(self._card))
         top = round(self.scroll_y)

@@ -186,7 +186,9 @@ def _arrow(to: Box, extra: int) -> Line:
 def _draw_box(box: Box, cursor: RailRow | None, end_cells: int, *, has_details: bool) -> DrawnStrip:
     is_selected = cursor is not None and box.has(cursor)
     name = adapt_glyphs(cut(box.name, MAX_NAME_CELLS if box.cells or box.row.step else end_cells))
-    tone: Tone = ("head" if box.cells else "strong") if box.is_reached else "dim"
+    tone: Tone = "head" if box.cells else "strong"
+    if not box.is_reached:
+        tone = "dim"
     detail: Piece = (box.detail if has_details else "", "dim")
     if box.cells:
         top: Line = [(" ", ""), detail, (name, tone), (" ", "")]

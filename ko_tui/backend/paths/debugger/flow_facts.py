@@ -91,8 +91,10 @@ def _held(stage: ExplainedStage, step: Step, version: OvnVersion) -> dict[Expres
 
 def _registers(index: FlowIndex, name: str, version: OvnVersion) -> list[RegisterUse]:
     datapath = index.southbound.datapath(name)
+    if datapath is None:
+        return []
     uses = []
-    for (pipeline, number), uuids in index.flows_of(datapath).items() if datapath else ():
+    for (pipeline, number), uuids in index.flows_of(datapath).items():
         check_cancelled()
         ids = dict(index.rows.struct(uuids[0], ORIGIN_DECODER).external_ids[1])
         bodies = (index.rows.struct(uuid, BODY_DECODER) for uuid in uuids)

@@ -46,9 +46,8 @@ class MatchClause(NamedTuple):
 def alternatives(match: str, version: OvnVersion) -> Iterator[Expression]:
     """Yield the clauses of a match that need not hold although it matched."""
     tree = parse_or_none(match, version)
-    for term in terms(tree) if tree is not None else ():
-        if isinstance(term, Or):
-            yield from term.terms
+    if tree is not None:
+        yield from (part for term in terms(tree) if isinstance(term, Or) for part in term.terms)
 
 
 def match_clauses(

@@ -83,7 +83,9 @@ def _next_use(
 ) -> tuple[int | None, int | None]:
     """Return ``Write.reader`` and ``Write.replacer``."""
     register = context.register(name)
-    implicit = ("output",) if name in _READ_BY_OUTPUT else register.read_in if register else ()
+    implicit = register.read_in if register else ()
+    if name in _READ_BY_OUTPUT:
+        implicit = ("output",)
     if name != OUTPORT and _runs(stages[index], implicit):
         return index, None
     keeping = {index}
