@@ -81,8 +81,8 @@ def measure(build: Path, size: tuple[int, int]) -> dict[str, float]:
                 figures[f"{name}.cpu"], figures[f"{name}.bytes"] = cost(program, keys)
             figures["open_menu.cpu"], figures["open_menu.bytes"] = opening_cost(program)
             assert "2 of 2 endpoints" in program.text(), program.text()
-            if " s step " in program.text():
-                cost(program, ["s"])
+            if " d step " in program.text():
+                cost(program, ["d"])
                 figures["step_mode.cpu"], figures["step_mode.bytes"] = cost(program, STEPS)
                 assert "Stage " in program.text(), program.text()
     return figures

@@ -51,7 +51,7 @@ class Shortcut(Enum):
 
     TRACE = "t", N_("Trace from here"), N_("trace")
     TRACE_TO = "T", N_("Trace to here"), N_("trace to")
-    STEP = "s", N_("Step through the stages"), N_("step")
+    STEP = "d", N_("Step through the stages"), N_("step")
     WHY = "w", N_("Show why"), N_("why")
     EDIT = "e", N_("Edit the input"), N_("edit")
     NEXT_ENDPOINT = "right_square_bracket", N_("Next endpoint of the Service"), N_("next endpoint")

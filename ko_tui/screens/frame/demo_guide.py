@@ -21,7 +21,7 @@ _HINTS: dict[Step, str] = {
     "trace": N_("This stage sets reg8[17], the drop verdict. Press → to follow it."),
     "register": N_("Each stage that uses it is marked. Press w for the rules that lost."),
     "rivals": N_("The allow rule needs default/client. Press Enter to try it."),
-    "allowed": N_("client has role=client, and server does not. Press s to step through."),
+    "allowed": N_("client has role=client, and server does not. Press d to step through."),
     "step": N_("Press ↓ for each stage, Tab and Enter for a name, 1 for Status."),
 }
 _TRACE_STEP = list(_HINTS).index("trace") + 1

@@ -55,8 +55,6 @@ if TYPE_CHECKING:
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.frame.links import ObjectLookup
 
-_IN_STEP_MODE = {"pipeline": True, "register": False, "unfold": False}  # actions that work in only one mode
-
 
 class TraceScreen(VerdictScreen):
     """The result of one trace. ``is_reply`` marks the trace of a reply, whose own reply is not traced.
@@ -78,11 +76,19 @@ class TraceScreen(VerdictScreen):
     }
     commands: ClassVar[tuple[Command, ...]] = (
         Command("trace.why-not", Shortcut.WHY, N_("Show why the other rules lost"), of_row=True),
-        Command("trace.left", Shortcut.LEFT, N_("Follow the previous register"), action="register(-1)"),
-        Command("trace.right", Shortcut.RIGHT, N_("Follow the next register"), action="register(1)"),
+        Command(
+            "trace.left",
+            Shortcut.LEFT,
+            N_("Previous register, or pipeline when stepping"),
+            action="sideways(-1)",
+        ),
+        Command(
+            "trace.right",
+            Shortcut.RIGHT,
+            N_("Next register, or pipeline when stepping"),
+            action="sideways(1)",
+        ),
         Command("trace.step-mode", Shortcut.STEP, N_("Step through the stages"), colon=("step",)),
-        Command("trace.previous-pipeline", Shortcut.LEFT, N_("Previous pipeline"), action="pipeline(-1)"),
-        Command("trace.next-pipeline", Shortcut.RIGHT, N_("Next pipeline"), action="pipeline(1)"),
         Command("trace.next-name", Shortcut.PANE, N_("Next name in the flow"), action="name(1)", of_row=True),
         Command(
             "trace.previous-name",
@@ -194,7 +200,7 @@ class TraceScreen(VerdictScreen):
             self.stepper.find_facts()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action in _IN_STEP_MODE and _IN_STEP_MODE[action] != self.stages.is_stepping:
+        if action == "unfold" and self.stages.is_stepping:
             return False
         return super().check_action(action, parameters)
 
@@ -342,7 +348,13 @@ class TraceScreen(VerdictScreen):
     def action_unfold(self) -> None:
         self.stages.toggle_folding()
 
-    def action_register(self, step: int) -> None:
+    def action_sideways(self, step: int) -> None:
+        if self.stages.is_stepping:
+            self.stepper.step_pipeline(step)
+        else:
+            self._step_register(step)
+
+    def _step_register(self, step: int) -> None:
         """Follow the next or the previous register of the selected stage along the path."""
         view = self.stages
         names = watchable_names(view.selected_stage) if view.selected_stage else []

@@ -104,7 +104,7 @@ class Stepper:
             )
             self._screen.show_details()
 
-    def action_pipeline(self, step: int) -> None:
+    def step_pipeline(self, step: int) -> None:
         """Go to the first stage of the next pipeline, or back to that of this or the previous one."""
         path = self._path
         starts = [index + 1 for index, row in enumerate(path.rows) if row.kind == "pipeline"]
@@ -121,7 +121,7 @@ class Stepper:
         return (
             (f"{keys['up']} {keys['down']}", tr("stage")),
             (f"{keys['left']} {keys['right']}", tr("pipeline")),
-            (keys["pane"], tr("next name")),
+            (keys["pane"], tr("name")),
             ("enter", tr("open")),
             ("esc", tr("path")),
         )

@@ -26,14 +26,14 @@ ANIMATION = (
     Step("Enter: the path, and the rule that drops the packet", ("Enter",), "reg8", 5),
     Step("w: the flows that lost, and the clause that failed", ("w",), "try this rule", 5),
     Step("Enter: a packet that takes this flow, and where the two diverge", ("Enter",), "Allowed", 5),
-    Step("s: step through the stages, each with its match and registers", ("s",), "THIS PACKET", 6),
+    Step("d: step through the stages, each with its match and registers", ("d",), "THIS PACKET", 6),
 )
 TUTORIAL = (
     Step("status", (), "cannot reach DNS"),
     Step("trace", (":trace default/web-0 svc/kube-system/kube-dns udp 53", "Enter"), "lr_in_policy"),
     Step("changes", (":changes vpc/ovn-cluster", "Enter"), "32000"),
     Step("strip", (":trace default/server svc/kube-system/kube-dns udp 53", "Enter"), "2 of 2 endpoints"),
-    Step("step", ("s",), "THIS PACKET"),
+    Step("step", ("d",), "THIS PACKET"),
 )
 
 

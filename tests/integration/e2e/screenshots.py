@@ -60,7 +60,7 @@ SCREENS = (
     Step("", ("Escape", "3"), "From"),
     Step("builder", ("default/client", "Enter", "kube-dns", "Enter"), "2 of 2 endpoints"),
     Step("trace", ("Enter",), "Allowed"),
-    Step("step", ("s",), "THIS PACKET"),
+    Step("step", ("d",), "THIS PACKET"),
     Step("dropped", (":trace default/server prod/api tcp 80", "Enter"), "Blocked"),
     Step("why-not", ("w",), "try this rule"),
     Step("fork", ("Enter",), "Allowed"),

@@ -498,7 +498,7 @@ async def test_the_demo_guide_follows_the_drop_of_the_policy(running: Running) -
         await driven.sees("Tour 6/8", "needs ip4.src in {default/client}")
         await driven.press("enter")
         await driven.sees("Tour 7/8", "Allowed")
-        await driven.press("s")
+        await driven.press("d")
         await driven.sees("Tour 8/8", "THIS PACKET", "10.16.0.10 (default/client) is its only member")
         await driven.press("1")
         await driven.sees("End of the tour")

@@ -15,11 +15,11 @@ DNS = "server svc/kube-system/kube-dns udp 53"
 OUTSIDE = "server 8.8.8.8 udp 53"
 
 
-@drives("trace.step-mode", "trace.next-pipeline", "trace.previous-pipeline")
+@drives("trace.step-mode")
 async def test_keys_step_by_stage_and_by_pipeline(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         stages = (await driven.traced(DNS)).stages
-        await driven.press("s")
+        await driven.press("d")
         await driven.sees(
             "Stage 8 of 52 · switch ovn-default ingress", "10.96.0.10 → 10.16.0.5", "more lines"
         )
@@ -60,7 +60,7 @@ async def test_steps_send_no_request(running: Running, monkeypatch: pytest.Monke
             monkeypatch.setattr(
                 type(uncached(screen.session)), name, lambda *args, **_: requests.append(args)
             )
-        await driven.press("s")
+        await driven.press("d")
         await driven.sees("is its only member")
         tasks: list[str] = []
         monkeypatch.setattr(screen, "run_task", lambda topic, *_, **__: tasks.append(topic))

@@ -35,7 +35,7 @@ JOURNEYS = {
     "status": Journey(("1", "down"), "StatusScreen"),
     "status-tables": Journey(("1", ":status -o wide"), "OutputScreen"),
     "stage-menu": Journey((DROPPED, "enter"), "TraceScreen"),
-    "step": Journey((DROPPED, "s", "tab"), "TraceScreen"),
+    "step": Journey((DROPPED, "d", "tab"), "TraceScreen"),
     "pods": Journey(("2", "down"), "PodsScreen"),
     "trace": Journey(("3",), "BuilderScreen"),
     "trace-dropped": Journey((DROPPED,), "TraceScreen"),

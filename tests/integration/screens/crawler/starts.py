@@ -35,7 +35,7 @@ def _starts(*, namespace: str, pod: str, blocked: str, dns: str, service: tuple[
         Start("builder", (":trace",)),
         Start("blocked", (f":trace {blocked}",)),
         Start("dns", (f":trace client {dns} udp 53",)),
-        Start("step", (f":trace client {dns} udp 53", "s")),
+        Start("step", (f":trace client {dns} udp 53", "d")),
         Start("external", (":trace client 8.8.8.8 tcp 443",)),
         Start("flows", (":flows",)),
         Start("acls", (":flows ovn-default ls_out_acl_eval",)),

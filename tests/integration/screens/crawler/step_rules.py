@@ -22,7 +22,7 @@ async def step_findings(line: str, size: tuple[int, int], names_from: int = 1) -
                 yield finding
             stages = program.screen.stages.rail.listed_stages
             for number, stage in enumerate(stages, 1):
-                view = await program.do(*(("s", "g") if number == 1 else ("down",)))
+                view = await program.do(*(("d", "g") if number == 1 else ("down",)))
                 where = f"{line}, stage {number}"
                 why = " ".join(meaning_of("stages", stage.stage.name).why.split()[:6])
                 for text in (f"Stage {number} of {len(stages)}", stage.stage.name, why, "Here", "Match"):
