@@ -116,7 +116,7 @@ def _register_facts(register: RegisterUse, width: int) -> list[Line]:
     users = {
         tr("Set by"): register.set_by,
         tr("Read by"): register.read_by,
-        tr("Cleared"): register.cleared_by,
+        tr("Reset by"): register.cleared_by,
     }
     card: Card = {
         tr("Holds"): text_lines(meaning.meaning if meaning else tr("unknown")),

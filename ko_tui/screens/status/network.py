@@ -29,7 +29,7 @@ class NetworkScreen(BaseScreen):
     mode = "status"
     crumb = N_("Network")
     transient = True
-    legend = {"✖ ▲": N_("it has a problem, or one of its pods"), "■": N_("used addresses")}
+    legend = {"✖ ▲": N_("a problem of the VPC, the subnet or one of its pods"), "■": N_("used addresses")}
     commands: ClassVar[tuple[Command, ...]] = (FIND,)
 
     def __init__(self, latest: Callable[[], tuple[NetworkTree | None, float]]) -> None:

@@ -22,6 +22,8 @@ async def test_each_row_beside_the_problems_opens(running: Running) -> None:
         await driven.press("enter")
         await driven.sees("Subnet vlan100", "252 free")
         await driven.press("escape", "tab")
+        assert screen.inventory.selected.section == "components"
+        await driven.press("tab")
         assert driven.app.focused is screen.entries
 
 
