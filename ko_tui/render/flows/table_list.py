@@ -92,7 +92,8 @@ class TableColumns:
             if (longest := max((cell_len(column.cell(table)[0]) for table in tables), default=0))
         }
         room = width - _NUMBER_CELLS - 1
-        for column in (_FLOWS, _TITLE) if _PACKETS in needs else (_TITLE, _FLOWS):
+        optional = (_FLOWS, _TITLE) if _PACKETS in needs else (_TITLE, _FLOWS)
+        for column in optional:
             if sum(needs.values()) > room:
                 needs.pop(column, None)
         spare = room - sum(needs.values())

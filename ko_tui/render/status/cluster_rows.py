@@ -6,7 +6,6 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Literal
 
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, named, padded, table_lines, text_lines
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.status.connections import check_state, connection_lines, ping_summary
@@ -20,7 +19,6 @@ from ko_tui.util.escaping import one_line
 if TYPE_CHECKING:
     from ko_tui.backend.commands.status.model import ChassisHealth, Health
     from ko_tui.backend.network.control_plane.workloads import ComponentHealth
-    from ko_tui.render.status.network import NetworkTree
 
 ClusterPart = Literal["nb", "sb", "northd", "components", "nodes", "pods"]
 PART_TITLES: dict[ClusterPart, str] = {
@@ -36,7 +34,7 @@ _FAILURES = {
     "dns": N_("{count:,} cannot reach DNS"),
     "api": N_("{count:,} cannot reach the API server"),
 }
-_TITLE_CELLS = 15
+TITLE_CELLS = 15
 _MAX_NAMES = 2
 
 
@@ -47,19 +45,9 @@ def part_row(part: ClusterPart, figure: Figure, health: Health, *, has_ticks: bo
     glyph, tone = outcome_sign(Outcome.ALLOWED) if is_allowed else mark
     return [
         (f"{glyph} ", tone),
-        (padded(tr(PART_TITLES[part]), _TITLE_CELLS), ""),
+        (padded(tr(PART_TITLES[part]), TITLE_CELLS), ""),
         (figure.value or tr("not checked"), tone if is_problem(figure.state) else ""),
         (f"  {one_line(_remark(part, health))}" if figure.value else "", "dim"),
-    ]
-
-
-def network_row(tree: NetworkTree | None) -> Line:
-    """Return the row that leads to the tree of VPCs and subnets."""
-    return [
-        (f"{glyphs().closed} ", "accent"),
-        (padded(tr("Network"), _TITLE_CELLS), ""),
-        (tree.counts() if tree else tr("not checked"), ""),
-        (f"  {tree.fullest()}" if tree else "", "dim"),
     ]
 
 

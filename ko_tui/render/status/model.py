@@ -10,11 +10,11 @@ from ko_tui.render.folding import fold, folded, with_ellipsis
 from ko_tui.render.lines import Line
 from ko_tui.render.status import problems
 from ko_tui.render.status.banner import Headline
-from ko_tui.render.status.cluster_rows import PART_TITLES, network_row, part_row, pod_figure
+from ko_tui.render.status.cluster_rows import PART_TITLES, part_row, pod_figure
 from ko_tui.render.status.drops import drop_rows, drops_note, no_drops_text
 from ko_tui.render.status.inventory import component_section, member_section, node_section
 from ko_tui.render.status.items import Block, StatusItem, heading_line, line_count, with_gaps
-from ko_tui.render.status.network import NetworkTree
+from ko_tui.render.status.network import NetworkTree, network_row
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.problem_list import problem_rows
 from ko_tui.render.status.signs import is_problem, sign, signed

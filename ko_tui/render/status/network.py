@@ -11,6 +11,7 @@ from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, cut, padded, plain
+from ko_tui.render.status.cluster_rows import TITLE_CELLS
 from ko_tui.render.status.items import Block, StatusItem, heading_line
 from ko_tui.render.status.signs import RANKS, is_problem, sign
 from ko_tui.texts.i18n import N_, join, plural, tr
@@ -120,6 +121,16 @@ class NetworkTree:
         finding = self._worst.get((kind, name))
         glyph, tone = sign(finding.severity) if finding else (" ", "")
         return f"{glyph} ", tone
+
+
+def network_row(tree: NetworkTree | None) -> Line:
+    """Return the row that leads to the tree of VPCs and subnets."""
+    return [
+        (f"{glyphs().closed} ", "accent"),
+        (padded(tr("Network"), TITLE_CELLS), ""),
+        (tree.counts() if tree else tr("not checked"), ""),
+        (f"  {tree.fullest()}" if tree else "", "dim"),
+    ]
 
 
 def _branch_of(subnet: SubnetUse) -> _Branch:
