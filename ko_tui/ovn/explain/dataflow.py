@@ -1,7 +1,8 @@
 """Which stage sets a register, and which stages read it.
 
-Registers and flags live for one pipeline: OVN clears them when a packet enters the next. ``outport`` is kept from the
-ingress to the egress pipeline of a datapath (ovn-sb(5), "Logical_Flow"). Stages are given by their index in a trace.
+Registers live for one pipeline: OVN clears them when a packet enters the next. ``outport`` is kept from the ingress to
+the egress pipeline of a datapath, and so are the flags unless a tunnel is between them. Stages are given by their index
+in a trace.
 """
 
 from __future__ import annotations
@@ -116,7 +117,7 @@ def omitted_tables(stages: Sequence[ExplainedStage], index: int) -> range:
 def find_setter(stages: Sequence[ExplainedStage], index: int, name: str) -> int | None:
     """Return the last stage before ``index`` that set the register; None if it still has its initial value."""
     for earlier in earlier_stages(stages, index):
-        if not _share_register(stages[earlier], stages[index], name):
+        if not keeps_value(stages[earlier], stages[index], name):
             return None
         if values_set(stages[earlier], name):
             return earlier
@@ -129,16 +130,18 @@ def find_uses(stages: Sequence[ExplainedStage], index: int, name: str) -> list[i
         other
         for other, stage in enumerate(stages)
         if not stage.is_idle_tier
-        and _share_register(stages[min(index, other)], stages[max(index, other)], name)
+        and keeps_value(stages[min(index, other)], stages[max(index, other)], name)
         and (values_set(stage, name) or is_read(name, stage.stage.match, stage.stage.actions))
     ]
 
 
-def _share_register(earlier: ExplainedStage, later: ExplainedStage, name: str) -> bool:
+def keeps_value(earlier: ExplainedStage, later: ExplainedStage, name: str) -> bool:
+    """Return whether OVN keeps the value of a register or field from one stage to a later one."""
     if earlier.block is later.block or not is_register(name):
         return True
-    same_datapath = earlier.datapath == later.datapath
-    return name == OUTPORT and same_datapath and (earlier.pipeline, later.pipeline) == ("ingress", "egress")
+    if (earlier.pipeline, later.pipeline) != ("ingress", "egress") or earlier.datapath != later.datapath:
+        return False
+    return name == OUTPORT or (not register_bits(name) and earlier.node == later.node)
 
 
 def registers_in_use(stages: Sequence[ExplainedStage], index: int) -> list[tuple[RegisterValue, int]]:
@@ -147,7 +150,7 @@ def registers_in_use(stages: Sequence[ExplainedStage], index: int) -> list[tuple
     in_use: dict[str, tuple[RegisterValue, int]] = {}
     for setter in (index, *earlier_stages(stages, index)):
         for register in registers_set(stages[setter]):
-            if register.name in stage.packet and _share_register(stages[setter], stage, register.name):
+            if register.name in stage.packet and keeps_value(stages[setter], stage, register.name):
                 in_use.setdefault(register.name, (_with_value(register, stage.packet[register.name]), setter))
     return [in_use[name] for name in sorted(in_use, key=_name_order)]
 

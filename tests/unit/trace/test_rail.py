@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import cache
 
 import pytest
+from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -126,7 +127,15 @@ def test_a_verdict_leads_back_to_its_acl_and_that_to_its_hint() -> None:
     assert find_uses(rail.stages, hint, "reg0[9]") == find_uses(rail.stages, acl, "reg0[9]") == [hint, acl]
 
 
-def test_only_outport_outlives_a_pipeline() -> None:
+def test_flags_reach_the_egress_pipeline_on_the_same_node() -> None:
+    rail = recorded("svc-hairpin")
+    stages, last = list(rail.stages), rail.path[-1]
+    assert find_setter(stages, last, "flags.loopback") == index_of(rail, "ls_in_hairpin")
+    stages[last] = replace(stages[last], node="other")
+    assert find_setter(stages, last, "flags.loopback") is None
+
+
+def test_outport_outlives_a_pipeline_but_no_register_does() -> None:
     rail = recorded("acl-np-ingress-drop", OLD)
     assert find_setter(rail.stages, rail.path[-1], "reg0[1]") is None
     hint = index_of(rail, "ls_in_acl_hint")

@@ -10,6 +10,7 @@ from ko_tui.ovn.explain.dataflow import (
     earlier_stages,
     is_read,
     is_register,
+    keeps_value,
     registers_set,
     share_bits,
 )
@@ -92,7 +93,7 @@ def _next_use(
     replacer = None
     for later in later_stages(stages, index):
         stage = stages[later]
-        if later - stage.distance not in keeping or not _is_kept(name, stages[index], stage):
+        if later - stage.distance not in keeping or not keeps_value(stages[index], stage, name):
             continue
         if _reads(stage, name) or _runs(stage, implicit):
             return later, None
@@ -101,14 +102,6 @@ def _next_use(
         else:
             keeping.add(later)
     return None, replacer
-
-
-def _is_kept(name: str, setter: ExplainedStage, later: ExplainedStage) -> bool:
-    """Return whether OVN keeps a value until a later stage. Flags and ``outport`` reach the egress pipeline."""
-    if setter.block is later.block or not is_register(name):
-        return True
-    reaches_egress = setter.datapath == later.datapath and later.pipeline == "egress"
-    return reaches_egress and not register_bits(name)
 
 
 def _reads(stage: ExplainedStage, name: str) -> bool:
