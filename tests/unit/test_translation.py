@@ -21,7 +21,7 @@ def test_no_explanation_has_the_name_of_another_file() -> None:
 @pytest.mark.parametrize(
     ("english", "chinese"),
     [
-        ("Next pane", "下一个窗格"),
+        ("Page down", "下一页"),
         (tr("  priority {priority}", priority=100), "  优先级 100"),
         (tr("{count:,} items", count=2000), "2,000 项"),
         (plural(2, "{count} object", "{count} objects"), "2 个对象"),
