@@ -166,7 +166,7 @@ docs: $(DOCS)
 	@$(BIN)/python docs/reference.py
 	@$(BIN)/python -m mkdocs build
 
-## make pictures: record the pictures of the README and the guides, from the demo in a real terminal
+## make pictures: record the pictures of the README and the guides, from the demo in a real terminal; needs tmux and the font DejaVu Sans Mono
 pictures: $(DOCS)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.integration.e2e.demo_pictures docs/pictures

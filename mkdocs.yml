@@ -5,6 +5,7 @@ use_directory_urls: false  # so that the pages also work without a web server
 strict: true
 exclude_docs: |
   *.py
+  *.toml
   __pycache__/
 validation:
   omitted_files: warn
@@ -20,20 +21,17 @@ nav:
   - Overview: index.md
   - Tutorial: tutorial.md
   - Guides:
-      - Install: install.md
-      - Upgrade: upgrade.md
-      - Status: status.md
-      - Pods: pods.md
-      - Trace: trace.md
-      - Flows: flows.md
-      - Changes: changes.md
-      - Saved clusters: snapshots.md
+      - install.md
+      - keys.md
+      - on-call.md
+      - trace.md
+      - packet.md
+      - snapshots.md
       - integrations.md
   - safety.md
   - limits.md
   - Reference:
       - reference/commands.md
-      - json.md
+      - reference/json.md
       - ovn-for-humans.md
   - architecture.md
-  - development.md

@@ -2,6 +2,9 @@
 
 With ``BENCH_JSON=file`` the same as JSON. Each area is a module of its own, run in a process of its own so that
 memory figures do not mix.
+
+Run it as root, on an idle machine: on a busy one, CPU times can double. With ``BASELINE=commit``, the goal is the ratio
+``SAME`` in ``_figures.py``. The docstring of each area has its other variables.
 """
 
 from __future__ import annotations

@@ -5,6 +5,11 @@ after so many seconds. ``BASELINE=commit`` and ``KUBECTL_KO=script`` add the goa
 figure is the best of ``RUNS=1``, and of an empty cache unless the command is ``trace_again`` or ``trace_ovn_only``.
 
 ``CLUSTERS=usual,many_rules`` adds a cluster with many rules, for up to 5,000 pods.
+
+20,000 pods need about 8 GB of memory, and five minutes to start. The API server is a stand-in without a bandwidth
+limit, nothing changes during a run, and the history is short. The nodes share one ovs-vswitchd with few flows, so
+``drops`` and ``snapshot save`` cost more in a real cluster. Their pods have no network namespaces, so ``pods`` and
+``status`` read their samples twice.
 """
 
 from __future__ import annotations

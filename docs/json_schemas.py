@@ -1,13 +1,18 @@
-"""Derive the JSON Schema of a command's result from its types, by the rules of ``to_json``."""
+"""Derive the JSON Schema of a command's result from its types, by the rules of ``to_json``.
+
+The descriptions are in ``json_fields.toml``.
+"""
 
 from __future__ import annotations
 
 import ast
 import inspect
 import sys
+import tomllib
 from collections.abc import Collection, Mapping
 from functools import cache, reduce
 from importlib import import_module
+from pathlib import Path
 from types import ModuleType, UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
@@ -17,6 +22,8 @@ from ko_tui import JSON_SCHEMA
 from ko_tui.backend.commands.query import Query, Result, json_keys
 
 Schema = dict[str, Any]
+DESCRIPTIONS = tomllib.loads(Path(__file__).with_name("json_fields.toml").read_text(encoding="utf-8"))
+_MAPPINGS = {field: name for name, fields in DESCRIPTIONS.items() for field in fields.get("_of", ())}
 
 
 def result_schema(command: str, query_type: type[Query[Result]]) -> Schema:
@@ -63,7 +70,27 @@ def _struct_schema(struct: type[msgspec.Struct], definitions: dict[str, Schema])
     if issubclass(struct, Result):
         properties = {"schema": {"const": JSON_SCHEMA}} | properties
     required = [key for key in properties if msgspec.UnsetType not in get_args(hints.get(key))]
-    return {"type": "object", "properties": properties, "required": required}
+    texts: dict[str, str] = {}
+    for base in reversed(struct.__mro__):
+        texts |= DESCRIPTIONS.get(base.__name__, {})
+        for key in properties:
+            if name := _MAPPINGS.get(f"{base.__name__}.{key}"):
+                fields = {field: {} for field in DESCRIPTIONS[name] if not field.startswith("_")}
+                definitions[name] = _described(fields, DESCRIPTIONS[name])
+                properties[key] = {"type": "array", "items": {"$ref": f"#/$defs/{name}"}}
+    if unknown := texts.keys() - properties.keys() - {"_"}:
+        raise KeyError(f"json_fields.toml describes fields that {struct.__name__} lacks: {sorted(unknown)}")
+    return _described(properties, texts) | {"required": required}
+
+
+def _described(properties: Mapping[str, Schema], texts: Mapping[str, str]) -> Schema:
+    """Return the schema of an object, with the descriptions of itself and of its properties."""
+
+    def description(key: str) -> Schema:
+        return {"description": " ".join(texts[key].split())} if texts.get(key) else {}
+
+    described = {key: schema | description(key) for key, schema in properties.items()}
+    return {"type": "object", **description("_"), "properties": described}
 
 
 def _hint(struct: type, name: str) -> Any:

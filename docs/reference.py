@@ -9,6 +9,7 @@ from pathlib import Path
 
 from argparse_manpage.manpage import Manpage
 
+from docs.json_page import json_blocks
 from docs.json_schemas import result_schema
 from ko_tui import JSON_SCHEMA, __version__
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
@@ -24,6 +25,7 @@ from ko_tui.cli.help import (
 )
 from ko_tui.cli.parser import screen_parser
 from ko_tui.cli.tool_help import tool_usage
+from ko_tui.command_line.plugin_aliases import ALIASES
 from ko_tui.command_line.queries import QUERIES, Group, commands_in
 from ko_tui.command_line.query_loader import load_query
 
@@ -45,7 +47,9 @@ _NAMES = """\
 | `example.com` | Any other name needs `trace --probe`, which looks it up in the source pod. |
 | `web.default:80`, `http://web.default/health` | A destination with its port: UDP for 53, otherwise TCP. |
 | `node/worker`, `node//worker` | A node. The second form is that of `kubectl ko`. |
-| `10.16.0.11`, `[fd00::5]:80` | An address. |"""
+| `10.16.0.11`, `[fd00::5]:80` | An address. |
+| `dns`, `gateway`, `api-server` | As a destination, those of the source, unless an object has that name. |
+| `vm/NAME`, `POD@ovn` | A KubeVirt guest; the first interface of its pod, if the guest lacks that. |"""
 
 _JSON = f"""\
 With `-o json` or `-o yaml`, a command prints one object. Its texts are always in English. It has at least these keys:
@@ -56,7 +60,7 @@ With `-o json` or `-o yaml`, a command prints one object. Its texts are always i
 | `ok` | The answer: `true`, `false`, or `null` if it is unknown. |
 | `findings` | Problems and notes. In scripts, use their `key`, `severity`, `object` and `facts`, not their texts. |
 
-The other fields are explained in [JSON fields](../json.md).
+Fields can be added in any release, so ignore unknown ones.
 
 `status --watch` and `drops` print one result for each refresh. These print one plain record per line instead of a
 result: `trace --batch`, `explain --check` and `explain --against`."""
@@ -78,8 +82,9 @@ def generated_files() -> dict[Path, str]:
         "reference/commands.md": _commands_page(),
         "ko-tui.1": _man_page(),
     }
-    for name in WITH_JSON:
-        schema = result_schema(name, load_query(QUERIES[name]))
+    schemas = {name: result_schema(name, load_query(QUERIES[name])) for name in WITH_JSON}
+    files["reference/json.md"] = _page("JSON and YAML", _JSON, *json_blocks(schemas))
+    for name, schema in schemas.items():
         files[f"reference/schemas/{name}.json"] = json.dumps(schema, indent=1) + "\n"
     return {DOCS / name: content for name, content in files.items()}
 
@@ -106,8 +111,8 @@ def _commands_page() -> str:
         "kubectl completes `kubectl ko-tui` through the program `kubectl_complete-ko_tui`, which pipx installs.\n"
         'For the one-file program or krew, put a script of that name in `PATH`: `kubectl ko-tui __complete "$@"`.',
     ]
-    blocks += ["## Global options", _verbatim(screen_parser().format_help())]
-    return _page("Commands", *blocks, *_exit_status_blocks(), *_output_blocks())
+    blocks += [*_alias_blocks(), "## Global options", _verbatim(screen_parser().format_help())]
+    return _page("Commands", *blocks, *_exit_status_blocks(), "## Metrics", _METRICS)
 
 
 def _exit_status_blocks() -> list[str]:
@@ -116,9 +121,14 @@ def _exit_status_blocks() -> list[str]:
     return ["## Exit status", table, f"There is one exception: {MONITORING_NOTE}", ERROR_NOTE]
 
 
-def _output_blocks() -> list[str]:
-    links = ", ".join(f"[{name}](schemas/{name}.json)" for name in WITH_JSON)
-    return ["## JSON and YAML", _JSON, "### Schemas", links, "## Metrics", _METRICS]
+def _alias_blocks() -> list[str]:
+    rows = [f"| `{words}` | `{alias.command}` |" for words, alias in ALIASES.items()]
+    table = "\n".join(["| Command of the plugin | Runs |", "|---|---|", *rows])
+    return [
+        "## Aliases of kubectl ko",
+        "They take the flags of Kube-OVN 1.17's plugin, and also work after `:`.",
+        table,
+    ]
 
 
 def _man_page() -> str:

@@ -1,4 +1,13 @@
-"""Build all files of a release in ``dist``, which is emptied first: ``make dist``."""
+"""Build all files of a release in ``dist``, which is emptied first: ``make dist``.
+
+- ``ko-tui-linux-ARCH``: the executable, for amd64 and arm64.
+- The wheel, and the sources that it is built from, without the tests.
+- ``ko-tui-VERSION-linux-ARCH.tar.gz`` and ``ko-tui.yaml``: the archives and the manifest for krew.
+- ``release-notes.md``: the section of the version in the changelog.
+- ``SHA256SUMS``: the checksums of all these.
+
+CI runs the executable for amd64 on Debian 11 without Python. That for arm64 has run only in QEMU's user mode.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,10 @@
 """Labs for tests: one with a real cluster and one with the API alone, each started once per run and only if used.
 
 Tests that break things start a lab of their own; those that share one leave it as they found it.
+
+Tests in ``tests/cluster`` and ``tests/long`` assert on keys and facts. Wording is checked in the recorded outputs.
+A test is skipped only for a missing prerequisite (``support/prerequisites.py``). It waits with ``until``, and sleeps
+only to simulate a delay, to pace traffic, or to let a time limit pass.
 """
 
 from __future__ import annotations

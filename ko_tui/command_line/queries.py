@@ -1,4 +1,12 @@
-"""Every command of ko-tui, for the command line, the ``:`` line and MCP. See ``backend/commands/query.py``."""
+"""Every command of ko-tui, for the command line, the ``:`` line and MCP. See ``backend/commands/query.py``.
+
+A command has the same name in ``backend/commands``, ``render``, ``screens`` and the tests. To remove one, delete those,
+and its lines here, in ``screens/registry.py`` and in ``widgets/commands.py``. Then search the keys and the advice of
+other commands for its name, and add its replacement to ``removed.py``.
+
+After adding one, run ``make translations record docs``. That records the output of its first example, unless
+``tests/unit/outputs/commands.py`` has lines for it.
+"""
 
 from __future__ import annotations
 

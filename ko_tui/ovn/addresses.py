@@ -122,7 +122,10 @@ def canonical_address(text: str) -> str:
 
 
 def canonical_text(text: str) -> str:
-    """Return any text with its IPv6 addresses in their canonical form (RFC 5952), and its MACs in lower case."""
+    """Return any text with its IPv6 addresses in their canonical form (RFC 5952), and its MACs in lower case.
+
+    The model's rows, endpoints and requests already have that form. Pass any other text through this to compare it.
+    """
     if ":" not in text or not _TWO_COLONS.search(text):
         return text
     return _IPV6_OR_MAC.sub(lambda match: _canonical_word(match[0]), text)

@@ -1,6 +1,22 @@
 """Every private name of Textual that ko-tui uses. Check this module first when Textual is upgraded.
 
-``docs/architecture.md`` names the test for each behaviour that it mends.
+These tests in ``tests/integration`` show why each part exists:
+
+- ``release_removed_widgets``: test_traces_that_were_left_do_not_pile_up_in_memory
+- ``SequenceParser``: test_random_bytes
+- ``ignore_missing_widgets``: test_only_a_closed_screen_may_lack_its_widgets
+- ``set_timer``: test_the_first_load_starts_although_its_timer_is_overdue
+- ``is_exiting``: test_keys_that_wait_when_the_app_exits_are_dropped
+- ``_shutdown``, ``_handle_exception``: test_a_key_that_is_handled_after_the_screens_have_closed_is_dropped
+- ``_get_terminal_size``: test_a_resized_terminal_gets_every_cell_again
+- ``_run_input_thread``: test_a_defect_of_the_reader_is_told_in_a_line
+- ``_sigcont_application``: test_sigcont_alone_does_not_set_up_the_terminal_again
+- ``driver``: test_what_another_program_has_written_is_redrawn
+- ``_build_driver``: test_a_terminating_signal_restores_the_terminal
+- ``set_mouse_support``: test_mouse_reports_are_turned_off_and_on
+- ``panic``, ``crash``: test_a_defect_is_told_in_a_line_and_its_details_go_to_a_file
+- ``set_initial_theme``, ``_post_register``: test_style_sheets_are_read_once
+- ``_reset_focus``: test_the_tables_keep_the_focus_if_esc_follows_enter_at_once
 """
 
 from __future__ import annotations

@@ -1,6 +1,19 @@
 """On a healthy cluster, ko-tui reports no problem, and each verdict agrees with a real connection.
 
-The tests run in the order of this file. The options are in docs/development.md.
+``make test-cluster CONTEXT=NAME`` needs kubectl and two nodes, and takes up to half an hour. The tests run in the order
+of this file; ``ARGS='-k nodeport'`` selects by name. Each IP family of the cluster is tested. If it has an underlay
+subnet, a centralized gateway or a VpcNatGateway, two more pods run in the first subnet of each kind.
+
+The objects are in a new namespace ``ko-tui-test-*``, which is deleted at the end, also after Ctrl-C. The pods use
+Kube-OVN's image, without root or capabilities. Some use the host network or a hostPort, so the namespace has the Pod
+Security level ``privileged``. Several NodePorts are open during the test.
+
+- ``OUTSIDE='docker exec -i client'`` also connects from and to a machine outside the cluster. That machine needs
+  python3, and listens on TCP 8080. The prefix must pass on its arguments and standard input unchanged; ssh does not.
+- ``THROWAWAY=1`` adds IptablesEIPs and rules to the NAT gateway, and deletes them at the end. They belong to no
+  namespace, so use a disposable cluster.
+- ``SAVE=FILE.kosnap`` saves the cluster with the connections, not redacted, and their real results in ``FILE.jsonl``.
+  The connection with session affinity is left out. Tests replay those in ``tests/fixtures/clusters``.
 """
 
 from __future__ import annotations

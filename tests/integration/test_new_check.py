@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 import subprocess
 import sys
 from pathlib import Path
+from textwrap import dedent
 
 import pytest
 
 import ko_tui
+from tests.support.folders import ROOT
 
 MODULE = "ko_tui/backend/network/ports/brand_new.py"
 KEYS = {"new.nic", "new.object", "new.subject"}
@@ -76,6 +79,8 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("new-check")
     shutil.copytree(Path(ko_tui.__file__).parent, folder / "ko_tui")
     (folder / MODULE).write_text(SOURCE)
+    (example,) = re.findall(r"```python\n(.*?) *```", (ROOT / "docs/architecture.md").read_text(), re.DOTALL)
+    (folder / "ko_tui/backend/network/subnets/labels.py").write_text(dedent(example))
     return folder
 
 
@@ -93,3 +98,8 @@ def test_a_command_runs_the_checks_of_a_new_module(checkout: Path, command: str)
 
 def test_a_trace_reports_a_failed_read_of_a_new_check(checkout: Path) -> None:
     assert keys(checkout, COMMANDS[-1], "unread") - keys(checkout, COMMANDS[-1]) == {"unread"}
+
+
+@pytest.mark.parametrize("command", ["status", "why subnet/ovn-default"])
+def test_the_example_of_the_manual(checkout: Path, command: str) -> None:
+    assert "subnet.unlabelled" in keys(checkout, command)

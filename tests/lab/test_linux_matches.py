@@ -1,4 +1,7 @@
-"""Each condition that is evaluated counts the same packets as in the kernel."""
+"""Each condition that is evaluated counts the same packets as in the kernel.
+
+Each new match, target or selector in ``ko_tui/ovn/linux`` needs a case in one of the ``test_linux_*.py``.
+"""
 
 from __future__ import annotations
 

@@ -147,9 +147,9 @@ def test_on_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixt
     form = json.loads(capsys.readouterr().out)["openflow"]
     assert form["agrees"] is True and form["stages_met"] == form["stages"] > 10
     assert [part["end"] for part in form["passes"]] == ["tunnel", "delivered"]
-    page = (ROOT / "docs" / "json.md").read_text()
+    page = (ROOT / "docs/reference/json.md").read_text()
     for name in [*form, *form["passes"][0], *form["passes"][0]["lookups"][0]]:
-        assert f"`{name}`" in page or f"`{name}[]`" in page, name
+        assert f"`{name}`" in page, name
     assert main([*words, "--raw"]) == 0
     raw = capsys.readouterr().out
     assert raw.startswith("# tcp") and raw.count("Datapath actions: ") == 4

@@ -1,4 +1,9 @@
-"""The ko-tui commands in the README and the docs, and how to check them."""
+"""The ko-tui commands in the README and the docs, and how to check them.
+
+Each command in a ``sh`` or ``console`` block runs on the demo, with the files in ``docs/examples``. In a ``console``
+block the output is checked too, and ``...`` marks omitted lines. A command that needs a live cluster, or has
+``--context``, is only parsed.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +56,7 @@ class DocCommand(NamedTuple):
 
 
 def _page_commands(page: Path) -> Iterator[DocCommand]:
-    for language, block in _BLOCK.findall(page.read_text()):
+    for language, block in _BLOCK.findall(re.sub(r"(?m)^ {4}", "", page.read_text())):
         output = block.splitlines()[1:] if language == "console" else []
         for line in _COMMAND.findall(block):
             args = (arg.removeprefix("docs/examples/") for arg in shlex.split(line) if arg != "--demo")

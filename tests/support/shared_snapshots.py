@@ -1,6 +1,8 @@
 """Unpack, check and compile each snapshot of the repository once, and not for each of its thousands of sessions.
 
 Objects, facts and traces are not shared. Neither is a file that a test writes, or a database that it changes.
+
+Tests must not change a shared database: change a copy, such as that of ``Database.changed``.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""An explained trace or flow as plain values. docs/json.md describes them."""
+"""An explained trace or flow as plain values. docs/json_fields.toml describes them."""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """``python -m tests.support.faults [--kernel] [WORD...]``.
 
 ``follow`` must find each fault, and blame no healthy connection.
+
+``--kernel --record`` saves all that ``follow`` read in ``tests/fixtures/kernel``, for tests to replay. A request that
+a recording lacks counts as not read. If an answer needs such a request, its test fails: record that fault again.
 """
 
 from __future__ import annotations

@@ -1,4 +1,22 @@
-"""``python -m tests.support.generated_faults COUNT [--seed SEED] [--only NUMBER...] [--no-probe]``."""
+"""``python -m tests.support.generated_faults COUNT [--seed SEED] [--only NUMBER...] [--no-probe]``.
+
+It needs nft and ipset. ``scenarios.py`` lists the kinds of states. A run passes if it meets these goals:
+
+- No exit 1 for a connection that works, and no exit 0 for one that fails. Without the probe, a loss on the wire needs
+  only its "not tested" row.
+- ``why`` passes no pod that cannot reach its gateway or DNS; without pingers, it names the wire as not tested. Neither
+  it nor ``status`` reports a working connection as lost, or any fault in a state without a change.
+- No cell or headline is green for a connection that fails, and no two commands give it opposite outcomes or different
+  causes.
+- A healthy state with at most 20 endpoints is never "not checked".
+- Without the probe, in the layers that ko-tui must read: MAX_UNCHECKED of the states at most are not checked, and
+  MIN_NAMED of the causes are named.
+- With the probe, MIN_LOCATED of the losses have their place. States with refused execs do not count here, and clients
+  outside the cluster are not probed.
+
+Random loss, rules that depend on an application's data, and IPVS are not generated. With the userspace datapath, tunnel
+packets do not pass a node's firewall.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,17 @@
-"""Draw a state of the lab: a connection, a healthy setup, and changes that may break it."""
+"""Draw a state of the lab: a connection, a healthy setup, and changes that may break it.
+
+- any-layer: one or two changes in any of LAYERS. dns: the same, on the path from a pod to DNS.
+- wire: the network between the nodes drops tunnel packets.
+- refused-read: one change, and 403 for some execs.
+- healthy-nodes: the rules of Kube-OVN and kube-proxy, with Docker, ufw or firewalld.
+- changed-nodes, stale-proxy: the same, with one change in a kernel or in kube-proxy's nftables table.
+- large-service: a Service with many endpoints, and at most one change.
+- virtual-ip: a virtual IP, and one change.
+- meter: a QoS rule with a harmless rate, or with one that the traffic exceeds.
+- mirror: a GRE or ERSPAN mirror of a pod, and at most one change.
+- kube-proxy: a pod calls a Service with ``--enable-lb=false``, and there is at most one change.
+- one-pod, service-port, dns-wire: a change in one client of DNS, in one port of that Service, or on the wire.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 In a failing state, a client keeps trying and all checks of problems are switched off, as if no rule knew the fault.
 A healthy state has traffic that can look like a failure.
+
+Each command may exit with 0 in MAX_MISSED of the failing states, but none is delivered. No healthy state may warn.
 """
 
 from __future__ import annotations

@@ -9,6 +9,10 @@ shell DIR PLACE COMMAND                 run a command in a lab that was started 
 clean                                   remove what labs left behind whose process is gone
 
 With KUBE_OVN_CONTROLLER set, up and run use the real controller, and take --set NAME=VALUE and --base FILE.
+
+With KUBEBUILDER_ASSETS alone, a real kube-apiserver and etcd replace the lab's own API server, also in tests/lab.
+LAB_PODS=1.17 gives the pods on the nodes the users and programs of that release. OVN_PREFIX names another build of OVN
+and Open vSwitch. kube_ovn/programs.py describes the variables for the real controller.
 """
 
 from __future__ import annotations

@@ -4,6 +4,14 @@ The objects and the changes of one day are in ``tests/fixtures/demo/``. They hav
 interface loses its iface-id, and the fifth is a rule in a node's firewall.
 The history is that of the real databases. Only its times are moved, and those of the
 objects with them, so that the minutes of the recording spread over the day before.
+
+Run ``make snapshot-demo``, with OVN_PREFIX naming Kube-OVN's patched OVN. Then update these, and run
+``make record pictures``:
+
+- the dates in ``tests/unit/outputs/`` and ``tests/thorough/changes/test_history.py``;
+- the pod names and the Raft ID in ``tests/support/examples/control_plane.py``;
+- the MAC addresses in ``docs/integrations.md``, ``ko_tui/ovn/__init__.py`` and ``tests/thorough/cli/test_options.py``;
+- the output that the docs quote.
 """
 
 from __future__ import annotations

@@ -1,6 +1,13 @@
 """What the lab takes from recordings of Kube-OVN 1.16, and every change that it makes to them.
 
-``kube_ovn/model_rows.py`` records the rows. docs/development.md lists the changes.
+The northbound rows are those that the real controller wrote for the lab's objects. After a change to the objects,
+``tests/lab/test_recorded_rows.py`` fails: record again with ``kube_ovn/model_rows.py``. The containers of Kube-OVN's
+pods and the status of the Vpcs are from ``recordings/1.16.2``. Pods and NetworkPolicies that tests add get copies of
+recorded rows.
+
+Not recorded are the nodes, the IP objects, the other statuses, and the workloads around those containers: ``objects/``
+builds them. No controller runs, so a Service that a test adds gets a load balancer of its own. Debian's OVN lacks
+Kube-OVN's patches: it ignores their options, such as ``ls_dnat_mod_dl_dst``, and ranks source routes differently.
 """
 
 from __future__ import annotations

@@ -208,7 +208,7 @@ REFUSED = {
     ),
 }
 
-# The cases in which the package kubernetes differs from kubectl, in the three groups of docs/safety.md.
+# The cases in which the package kubernetes differs from kubectl: refused, accepted, or read differently.
 REFUSED_BY_KO_TUI = (
     "nulls",
     "an entry without a name",

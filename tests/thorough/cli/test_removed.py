@@ -18,7 +18,7 @@ OFFER = re.compile(
     rf"(?<!kubectl )(?:ko-tui(?: --demo)? |(?<!`)`:?|(?<![\w:/}}\]]):)(?:{NAMES})(?![\w.(-])"
     r"|what[-_]if|--at\b|--effects|[` ]:at\b"
 )
-MAY_NAME_THEM = ("command_line/removed.py", "docs/upgrade.md")
+MAY_NAME_THEM = ("command_line/removed.py",)
 
 
 @pytest.mark.parametrize(

@@ -119,9 +119,9 @@ def test_json_form_holds_what_its_page_promises():
             stage
         )
         assert {"explanation", "registers", "packet"} <= set(stage)
-    page = (FIXTURES.parent.parent / "docs" / "json.md").read_text()
+    page = (FIXTURES.parent.parent / "docs/reference/json.md").read_text()
     for name in [*form, *form["stages"][0]]:
-        assert f"`{name}`" in page or f"`{name}[]`" in page, name
+        assert f"`{name}`" in page, name
 
 
 @settings(max_examples=60, deadline=None)

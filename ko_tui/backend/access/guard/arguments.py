@@ -1,4 +1,7 @@
-"""Checks of arguments and options that all tools share."""
+"""Checks of arguments and options that all tools share.
+
+Options must be written in full, because getopt accepts abbreviations: ``--log-f=PATH`` would write a file.
+"""
 
 from __future__ import annotations
 

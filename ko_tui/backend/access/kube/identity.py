@@ -1,4 +1,7 @@
-"""Make a client of the package ``kubernetes`` for one cluster and user."""
+"""Make a client of the package ``kubernetes`` for one cluster and user.
+
+Unlike in kubectl, certificate authorities with the same name need key identifiers to be distinguished.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 A file has a header, and then the database in the standalone format. One checksum covers both.
 It is only ever replaced as a whole, so several programs need no lock. No failure here is an error for the caller.
+
+A copy holds the names, addresses and policies of the whole cluster. It is used only after the cluster confirms it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Count the dropped packets of the whole cluster, by node and rule."""
+"""Count the dropped packets of the whole cluster, by node and rule.
+
+A counter starts when its OpenFlow flow is installed, and ovn-controller can replace a flow while its rule stays the
+same. So ``drops --for`` reads at each interval. A new flow also counts up to half a second of earlier traffic.
+"""
 
 from __future__ import annotations
 

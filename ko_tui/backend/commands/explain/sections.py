@@ -1,4 +1,4 @@
-"""The explained outputs within a text, with the shapes that they have in JSON (docs/json.md)."""
+"""The explained outputs within a text, with the shapes that they have in JSON (docs/json_fields.toml)."""
 
 from __future__ import annotations
 

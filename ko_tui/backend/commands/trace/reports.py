@@ -1,4 +1,4 @@
-"""The results of the command ``trace``. Their fields are the keys of its JSON; see docs/json.md."""
+"""The results of the command ``trace``. Their fields are the keys of its JSON; see docs/json_fields.toml."""
 
 from __future__ import annotations
 

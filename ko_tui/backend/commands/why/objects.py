@@ -1,4 +1,8 @@
-"""Check an object of any kind, and add its view to the result of its checks."""
+"""Check an object of any kind, and add its view to the result of its checks.
+
+A problem that is not known to affect a pod or Service is only "related", and does not change the exit status. Neither
+does a field that has no effect or is unknown. A field that differs gives 1, and a failed read gives 3.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,7 @@
 
 A socket shows an attempt while it lasts, and conntrack for 30 s (userspace) or 120 s (kernel) afterwards. Neither has
 the time at which a connection began. Ages are those at the reading, which no other model shares.
+An attempt is not visible if it has no route or no free source port, nor on the kernel datapath if it is refused.
 Sources: tcp(7), nf_conntrack-sysctl.rst of Linux, lib/conntrack-tcp.c of OVS.
 """
 

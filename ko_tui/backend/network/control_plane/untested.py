@@ -1,6 +1,18 @@
 """Name the switches of Kube-OVN's charts with which verdicts were not compared with real connections.
 
-The tested ones are in docs/development.md.
+These were compared, in groups, on two-node clusters with Kube-OVN 1.16.2 (``make test-cluster``):
+
+- On: ENABLE_ANP, ENABLE_COMPACT, ENABLE_ECMP, ENABLE_EXTERNAL_VPC, ENABLE_MIRROR, ENABLE_OVN_LB_PREFER_LOCAL,
+  ENABLE_SSL, ENABLE_TPROXY, SET_VXLAN_TX_OFF, apiNad.
+- Off: CHECK_GATEWAY, ENABLE_BIND_LOCAL_IP, ENABLE_EIP_SNAT, ENABLE_KEEP_VM_IP, ENABLE_LB,
+  ENABLE_LIVE_MIGRATION_OPTIMIZE, ENABLE_METRICS, ENABLE_NAT_GW, ENABLE_NP, LS_CT_SKIP_DST_LPORT_IPS, and on an overlay
+  LS_DNAT_MOD_DL_DST.
+- Set: EXCLUDE_IPS, NET_STACK, NODE_LOCAL_DNS_IP, NP_ENFORCEMENT, SKIP_CONNTRACK_DST_CIDRS, TUNNEL_TYPE=vxlan, an MTU,
+  other names for the VPC and subnets, and NETWORK_TYPE=vlan, also with LOGICAL_GATEWAY or U2O_INTERCONNECTION.
+
+In that release, POD_NIC_TYPE=internal-port has no effect, nor has lax enforcement in the chart v2. With another
+DEFAULT_VPC, kube-ovn-cni needs ``--cluster-router``, which neither chart sets. Without metrics, the pinger's probes
+fail.
 """
 
 from __future__ import annotations

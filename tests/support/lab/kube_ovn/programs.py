@@ -1,4 +1,23 @@
-"""The programs and the chart that the environment names."""
+"""The programs and the chart that the environment names.
+
+With these variables, ``make lab`` and ``tests/long/controller`` run the real kube-ovn-controller. Other tests keep the
+recorded rows.
+
+- ``KUBE_OVN_CONTROLLER``: the program, 1.14 or later, in a file named ``kube-ovn-controller``. It is ``/kube-ovn`` in
+  Kube-OVN's image.
+- ``KUBE_OVN_CHART``: ``charts/kube-ovn`` of Kube-OVN's repository, at the same tag. It gives the CRDs, roles and flags.
+- ``KUBE_OVN_EXTRA_CRDS``: a folder with the CRDs of AdminNetworkPolicy, BaselineAdminNetworkPolicy,
+  ClusterNetworkPolicy and NetworkAttachmentDefinition as ``*.yaml``. Take them from network-policy-api (experimental
+  channel) and Multus, in the versions that Kube-OVN's Makefile names.
+- ``KUBEBUILDER_ASSETS``: a folder with etcd, and with kube-apiserver and kube-controller-manager 1.34 or later, from
+  Kubernetes' releases or conda-forge. helm and kubectl are there or in PATH.
+- ``OVN_PREFIX``: a folder with ``bin``, ``sbin`` and ``share`` of the OVN of that release, unless it is installed:
+  25.03, or 26.03 for Kube-OVN 1.17. Take it from Kube-OVN's image, or use ``.venv/ovn-25.03/usr`` after
+  ``tests/with-ovn 25.03 true``.
+
+The lab installs the chart on three nodes, and creates the objects in ``tests/fixtures/real/base.yaml``.
+``ARGS='--set func.ENABLE_LB=false'`` sets a value of the chart, and ``--base FILE`` gives other objects.
+"""
 
 from __future__ import annotations
 
@@ -86,5 +105,5 @@ class Programs:
 def _path_in(variable: str) -> Path:
     value = os.environ.get(variable, "")
     if not value or not Path(value).exists():
-        raise LabFailed(f"{variable}={value} names no file. See docs/development.md.")
+        raise LabFailed(f"{variable}={value} names no file. See tests/support/lab/kube_ovn/programs.py.")
     return Path(value).resolve()
