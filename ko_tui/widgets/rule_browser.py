@@ -145,6 +145,8 @@ class RuleBrowser[R](Vertical):
             self.rules.room = room
             self.rules.lay_out()
         rules = 0 if level == "tables" else self.rules.wanted_height() + LIST_FRAME
+        if above:
+            above = min(tables, max(above, most - rules))
         wanted = max(above + rules, tables if level in (None, "tables") else 0)
         self._details_panel.display = has_details
         self._tables_panel.styles.height = above or "1fr"

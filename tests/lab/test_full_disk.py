@@ -160,7 +160,7 @@ def test_the_program_lives(running_lab: RunningLab, tmp_path: Path) -> None:
         terminal.keys("Enter")
         terminal.wait("Cannot write (No space left on device)", "way.txt")
         terminal.keys("4")
-        terminal.wait("Subnet ovn-default")
+        terminal.wait("TUNNEL KEY", "ovn-default")
         terminal.keys("q")
         terminal.wait("Quit ko-tui?")
         terminal.keys("Enter")

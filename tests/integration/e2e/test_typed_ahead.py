@@ -14,8 +14,8 @@ pytestmark = pytest.mark.e2e
 # Each goes on where the one before it ended: keys, and what the screen shows once they are obeyed.
 # Flows selects the busiest row once the packets are counted, so its rows are chosen by name.
 JOURNEYS = (
-    (("4", "TUNNEL KEY"), ("/attach-net\r", "/attach-net"), ("\r", "PRIO")),
-    (("\x1b", "TUNNEL KEY"), ("\x1b", "ovn-default"), ("/ovn-default\r", "/ovn-default"), ("\r", "PRIO")),
+    (("4", "TUNNEL KEY"), ("/attach-net\r", "/attach-net"), ("\r", "PURPOSE")),
+    (("\x1b", "TUNNEL KEY"), ("\x1b", "ovn-default"), ("/ovn-default\r", "/ovn-default"), ("\r", "PURPOSE")),
     ((":lflow ovn-default ls_in_lb\r", "ls_in_lb ·"), ("/np1\r", "› /np1")),
     (("\x1b", "Flows › ovn-default"), ("\x1b", "TUNNEL KEY"), ("1", "northd")),
     (("2", "NAMESPACE"), ("/web-1\r", "1 of 49"), ("t", "default/web-1")),
