@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 
 from rich.cells import cell_len, chop_cells
@@ -19,6 +19,7 @@ _OPENING = "（“《【"
 _CLOSING = "，。、；：！？）”》】…"
 _TOKEN = regex(r" +|[^ ]+")
 _COLUMN = regex(r"\S {2,}(?=\S)")
+_AFTER_COMMA = regex(r"(?<=,)")
 _TABLE_GAPS = 3
 _TABLE_SAMPLE = 50  # lines
 FRAME = 4  # cells of a line that a panel and its scroll bar take
@@ -31,7 +32,7 @@ def folded(lines: Iterable[Line], width: int) -> list[Line]:
 
 
 def fold(line: Line, width: int, *, hanging: int | None = None) -> Sequence[Line]:
-    """Return one line wrapped to ``width`` cells. A word that is longer than a row is split.
+    """Return one line wrapped to ``width`` cells. A word that is longer than a row is split, preferably at a comma.
 
     ``hanging`` is the indent of the later rows; by default it follows the columns of the line. If it is given, a word
     that must be split starts on the current row.
@@ -42,7 +43,7 @@ def fold(line: Line, width: int, *, hanging: int | None = None) -> Sequence[Line
     indent = _hanging_indent(text, width) if hanging is None else hanging
     rows: list[list[Piece]] = [[]]
     used = 0
-    for word in _words(line):
+    for word in _split_lists(_words(line), width - indent):
         size = sum(cell_len(token) for token, _ in word)
         fits_none = hanging is not None and size > width - indent
         if used + size > width and used > (indent if len(rows) > 1 else 0) and not fits_none:
@@ -145,6 +146,21 @@ def _words(line: Line) -> list[list[Piece]]:
             else:
                 words.append([(token, tone)])
     return words
+
+
+def _split_lists(words: Iterable[list[Piece]], cells: int) -> Iterator[list[Piece]]:
+    """Yield the words. One that is wider than ``cells`` is split after its commas."""
+    for word in words:
+        if cell_len(plain(word)) <= cells:
+            yield word
+            continue
+        parts: list[list[Piece]] = [[]]
+        for token, tone in word:
+            for part in filter(None, _AFTER_COMMA.split(token)):
+                parts[-1].append((part, tone))
+                if part.endswith(","):
+                    parts.append([])
+        yield from filter(None, parts)
 
 
 def _can_break_between(before: str, token: str) -> bool:
