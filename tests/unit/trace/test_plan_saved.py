@@ -68,8 +68,9 @@ def test_the_reply(model: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
 def test_the_reply_of_a_hairpin_is_not_made_up(model: Cluster) -> None:
     there = trace_request(model, parse_line("default/client svc/default/hairpin tcp 80"))
     assert there.explained.trace.outputs == ["client.default"]
-    with pytest.raises(UsageError, match="returned to its sender"):
+    with pytest.raises(UsageError, match="returned to its sender") as raised:
         reply_request(model, there.leg)
+    assert raised.value.title == "Cannot trace the reply"
 
 
 @pytest.mark.parametrize(

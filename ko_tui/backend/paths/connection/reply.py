@@ -41,7 +41,7 @@ from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.output.trace_model import REMOTE
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 
 REPLY_STATE = ("est,rpl",) * 4  # for each pass through conntrack
 TCP_SYN_ACK = 0x12
@@ -259,6 +259,12 @@ def _redirecting_balancer(reply: Leg, address: str) -> Finding | None:
     return Finding(Severity.CRITICAL, "redirected_reply", title, cause=row and (row.owner or row))
 
 
+class UntraceableReplyError(UsageError):
+    """A traced packet has no reply, or one that a logical trace cannot follow."""
+
+    title = N_("Cannot trace the reply")
+
+
 def reply_request(cluster: Cluster, result: Leg, known: Mapping[str, Endpoint] = {}) -> TraceRequest:
     """Return the request for the reply of a packet. ``known`` are endpoints by key.
 
@@ -272,7 +278,7 @@ def reply_request(cluster: Cluster, result: Leg, known: Mapping[str, Endpoint] =
     candidates = _possible_responders(cluster, plan.destination, port, address, known)
     responder = next((candidate for candidate in candidates if candidate and candidate.lsp == port), None)
     if responder is None:
-        raise UsageError(
+        raise UntraceableReplyError(
             tr("No pod, VM or node with the port {port} is known.", port=port), tr("Refresh the pod list.")
         )
     # A node that only forwards the packet does not reply itself. The reply enters through it, from outside.
@@ -306,17 +312,17 @@ def _receiving_port(result: Leg) -> str:
     delivered = (outcome for outcome in result.flows.outcomes if outcome.verdict is Verdict.DELIVERED)
     port = next((outcome.port for outcome in delivered if outcome.port and not outcome.port_type), "")
     if not port:
-        raise UsageError(
+        raise UntraceableReplyError(
             tr("No reply to trace: the packet was not delivered to a port of this cluster."),
             tr("First trace a packet that is delivered."),
         )
     if packet.protocol not in IP_PROTOCOLS:
-        raise UsageError(
+        raise UntraceableReplyError(
             tr("ARP and neighbour solicitations have no conntrack reply."),
             tr("Trace the opposite direction instead."),
         )
     if port == packet.inport:
-        raise UsageError(
+        raise UntraceableReplyError(
             tr(
                 "The packet returned to its sender (hairpin). Each node learns the hairpin reply flows "
                 "from real traffic; a logical trace does not see them."
