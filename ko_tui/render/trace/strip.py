@@ -41,6 +41,7 @@ class Box(NamedTuple):
     """A switch or router with its ``cells``, or else an end or the place of a loss, with its ``sign``.
 
     ``row`` is its row on the path. ``detail`` precedes the name if there is room: ``switch ``, ``default/``.
+    ``end`` is the row of the sender or receiver, if that is the place of the loss.
     """
 
     row: RailRow
@@ -50,6 +51,7 @@ class Box(NamedTuple):
     note: str = ""
     cells: Sequence[Cell] = ()
     is_reached: bool = True
+    end: RailRow | None = None
 
     @property
     def loss(self) -> Piece | None:
@@ -62,7 +64,7 @@ class Box(NamedTuple):
         if self.cells:
             return row.kind in ("stage", "pipeline") and any(row.stage in cell.stages for cell in self.cells)
         if self.row.step:
-            return row.step == self.row.step
+            return row.step == self.row.step or (self.end is not None and row.kind == self.end.kind)
         return (row.kind, row.stage) == (self.row.kind, self.row.stage)
 
 
@@ -79,12 +81,16 @@ def strip_boxes(path: WholePath) -> list[Box]:
         return []
     request = path.request
     boxes = [_end(path, RailRow("sender", 0)), *_datapaths(request, 0, is_reached=not path.is_unreached)]
+    boxes.append(_end(path, RailRow("receiver", request.path[-1])))
     if (step := path.deciding_row().step) and step.effect in STOPPING:
         sign, part, _ = step_pieces(step)
         detail, slash, name = one_line(step.place).rpartition("/")
         place = Box(path.deciding_row(), name or part, detail + slash, sign, part if name else "")
-        boxes.insert(1 if step in request.trace.steps_before else len(boxes), place)
-    boxes.append(_end(path, RailRow("receiver", request.path[-1])))
+        at = 0 if step in request.trace.steps_before else -1
+        if (boxes[at].detail, boxes[at].name) == (place.detail, place.name):
+            boxes[at] = place._replace(end=boxes[at].row)
+        else:
+            boxes.insert(at or 1, place)
     if reply := path.reply:
         offset = len(request.stages)
         boxes[-1] = boxes[-1]._replace(note=tr("replies"))
