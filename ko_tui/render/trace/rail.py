@@ -137,17 +137,15 @@ def stage_sign(rail: Rail, index: int) -> Piece:
 def _sets_column(stage: ExplainedStage, cells: int, *, may_cut: bool) -> str:
     """Return what a stage set in ``cells``: its values, or else the name of the first. Its card has all of them.
 
-    With ``may_cut``, that name is returned even if it does not fit.
+    With ``may_cut``, the shortest form is returned even if it does not fit.
     """
     values = assigned_values(stage)
     if not values:
         return ""
-    name = values[0].partition("=")[0]
-    texts = (
-        first_items([first, *values[1:]], cells)
-        for first in (values[0], tr("sets {register}", register=name), name)
-    )
-    text = next((text for text in texts if cell_len(text) <= cells), name if may_cut else "")
+    firsts = (values[0], tr("sets {register}", register=values[0].partition("=")[0]))
+    texts = (*(first_items([first, *values[1:]], cells) for first in firsts), *firsts)
+    shortest = min(firsts, key=cell_len) if may_cut else ""
+    text = next((text for text in texts if cell_len(text) <= cells), shortest)
     return text and f"  {text}"
 
 

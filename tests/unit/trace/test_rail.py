@@ -346,7 +346,7 @@ def test_a_value_gives_way_to_the_effect_of_its_stage() -> None:
     endings = [
         plain(row_line(rail, row, room + spare)).partition(effect)[2].strip() for spare in (14, 19, 25)
     ]
-    assert endings == ["reg4, 1 more", "sets reg4, 1 more", "reg4=10.96.0.10, 1 more"]
+    assert endings == ["reg4=10.96.0.10", "sets reg4, 1 more", "reg4=10.96.0.10, 1 more"]
 
 
 def test_spare_rows_go_first_to_stages_that_do_something() -> None:
