@@ -357,7 +357,9 @@ def _registers(visit: _Visit) -> StageEffect | None:
 
 def _other(visit: _Visit) -> StageEffect:
     stage = visit.explained
-    if stage.quiet or not stage.stage.actions:
+    if stage.quiet:
+        return StageEffect("unchanged", text_for("effect.continues"), Weight.DETAIL)
+    if not stage.stage.actions:
         return _effect("unchanged", Weight.DETAIL)
     if not stage.known:
         return StageEffect("unknown_stage", " ".join(stage.stage.actions), Weight.MAJOR, "doubt")
