@@ -1,8 +1,8 @@
 """Which stage sets a register, and which stages read it.
 
 Registers live for one pipeline: OVN clears them when a packet enters the next. ``outport`` is kept from the ingress to
-the egress pipeline of a datapath, and so are the flags unless a tunnel is between them. Stages are given by their index
-in a trace.
+the egress pipeline of a datapath, and so are the flags unless a tunnel is between them. The connection state ends at a
+patch port. Stages are given by their index in a trace.
 """
 
 from __future__ import annotations
@@ -119,9 +119,15 @@ def find_setter(stages: Sequence[ExplainedStage], index: int, name: str) -> int 
     for earlier in earlier_stages(stages, index):
         if not keeps_value(stages[earlier], stages[index], name):
             return None
-        if values_set(stages[earlier], name):
+        if values_set(stages[earlier], name) or (name == OUTPORT and replaces_outport(stages[earlier])):
             return earlier
     return None
+
+
+def replaces_outport(stage: ExplainedStage) -> bool:
+    """Return whether the ``output`` of a stage replaces a gateway port or a multicast group with another port."""
+    is_group = stage.packet.get(OUTPORT, "").startswith("_MC_") and "output;" in stage.stage.actions
+    return stage.pipeline == "ingress" and (is_group or "chassisredirect" in stage.assumption_keys)
 
 
 def find_uses(stages: Sequence[ExplainedStage], index: int, name: str) -> list[int]:
@@ -137,6 +143,8 @@ def find_uses(stages: Sequence[ExplainedStage], index: int, name: str) -> list[i
 
 def keeps_value(earlier: ExplainedStage, later: ExplainedStage, name: str) -> bool:
     """Return whether OVN keeps the value of a register or field from one stage to a later one."""
+    if name.startswith(("ct.", "ct_")):
+        return earlier.datapath == later.datapath
     if earlier.block is later.block or not is_register(name):
         return True
     if (earlier.pipeline, later.pipeline) != ("ingress", "egress") or earlier.datapath != later.datapath:
@@ -152,6 +160,9 @@ def registers_in_use(stages: Sequence[ExplainedStage], index: int) -> list[tuple
         for register in registers_set(stages[setter]):
             if register.name in stage.packet and keeps_value(stages[setter], stage, register.name):
                 in_use.setdefault(register.name, (_with_value(register, stage.packet[register.name]), setter))
+    if OUTPORT in in_use and in_use[OUTPORT][1] != index:
+        register, setter = in_use[OUTPORT]
+        in_use[OUTPORT] = register, find_setter(stages, index, OUTPORT) or setter
     return [in_use[name] for name in sorted(in_use, key=_name_order)]
 
 

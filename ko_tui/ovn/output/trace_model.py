@@ -148,6 +148,9 @@ class Trace(Struct, dict=True):
     # Flows that ovn-trace could not read, and why.
     skipped: list[tuple[str, str]] = field(default_factory=list)
     uses_bindings: bool = False  # each stage was evaluated on its node, which ovn-trace does not do
+    models_nodes: bool = (
+        False  # unlike in ovn-trace, a patch port clears ct_state, and egress keeps the flags
+    )
 
     @property
     def tool_is_too_old(self) -> bool:

@@ -52,6 +52,7 @@ class Simulation(Struct):
     missing_sets: tuple[str, ...] = ()
     ties: Sequence[tuple[Datapath, Sequence[CompiledFlow]]] = ()  # flows that match with equal priority
     uses_bindings: bool = False
+    models_nodes: bool = False
     index: FlowIndex | None = None  # the flows at that time
     _trace: Trace | None = None
 
@@ -96,7 +97,9 @@ class Simulation(Struct):
     def tree(self) -> Trace:
         """Return the same object as ``trace``, without the cost of formatting its text."""
         if self._trace is None:
-            self._trace = trace = Trace("", flow=self.flow, uses_bindings=self.uses_bindings)
+            self._trace = trace = Trace(
+                "", flow=self.flow, uses_bindings=self.uses_bindings, models_nodes=self.models_nodes
+            )
             builder = Builder(trace)
             for column, node in layout(self.root, mirrored=False):
                 if not isinstance(node, OutputNode):
@@ -201,6 +204,7 @@ class Simulator:
             missing_sets=tuple(walker.missing_sets),
             ties=walker.ties,
             uses_bindings=walker.uses_bindings,
+            models_nodes=isinstance(walker, NetworkWalker),
             index=self.index,
         )
 

@@ -20,7 +20,7 @@ from ko_tui.ovn.language.match import ChassisResident, FieldRef, Not
 from ko_tui.render.folding import fold, packed
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, Tone, padded, plain
-from ko_tui.render.trace.stage_card import match_line, origin_text
+from ko_tui.render.trace.stage_card import match_line, origin_note
 from ko_tui.texts.i18n import join, plural, tr
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
@@ -209,7 +209,7 @@ def _origin(value: RegisterValue, stages: Sequence[ExplainedStage], index: int) 
     is_known = is_register(value.name) and (
         value.value == "0" or find_setter(stages, index, value.name) is not None
     )
-    return (f" ({origin_text(stages, index, value.name)})" if is_known else ""), "dim"
+    return origin_note(stages, index, value.name) if is_known else ("", "dim")
 
 
 def _membership(value: RegisterValue, named: NamedSet | None, names: ObjectNames) -> Line:
@@ -217,19 +217,16 @@ def _membership(value: RegisterValue, named: NamedSet | None, names: ObjectNames
     owner = object_label(names.addresses.get(value.value))
     subject: Line = [
         (shown_value(value.name, value.value, names), "code"),
-        (f" ({one_line(owner)})" if owner else "", ""),
+        (tr(" ({text})", text=one_line(owner)) if owner else "", ""),
     ]
     if named is None:
         return subject
     count = len(named.members)
+    if not count:
+        return [*subject, (f"  {tr('The set is empty.')}", "")]
     member = named.member_for(value.value)
     if member is None:
-        text = plural(
-            count,
-            "is not its member",
-            "is none of its {count:,} members",
-            none="is not in this empty set",
-        )
+        text = plural(count, "is not its member", "is none of its {count:,} members")
     elif member.value == value.value:
         text = plural(count, "is its only member", "is one of its {count:,} members")
     else:

@@ -22,6 +22,7 @@ from ko_tui.render.trace.write_table import (
     change_parts,
     list_parts,
     other_readers,
+    reader_label,
     stage_label,
     table_labels,
 )
@@ -158,7 +159,9 @@ class StageName:
     def readers(self, write: Write, *, with_others: bool = False) -> CardEntry:
         """Return the stage that reads a write next. ``with_others`` adds the tables that would, if none does."""
         if write.reader is not None:
-            return CardEntry(tr("Read by"), text_lines(stage_label(self._stages[write.reader])))
+            return CardEntry(
+                tr("Read by"), text_lines(reader_label(write.after.name, self._stages[write.reader]))
+            )
         others = other_readers(self._stages, self._index, [write], self._facts) if with_others else ()
         parts = [
             part for text in (tr("No flow on this path reads it."), *others) for part in list_parts(text)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
+from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, replaces_outport, values_first, values_set
 from ko_tui.ovn.explain.labels import object_label, port_label
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
@@ -158,19 +158,28 @@ def fitted_card(
 def read_items(stages: Sequence[ExplainedStage], index: int, selected: str = "") -> list[Line]:
     """Return each register that a stage reads: its value, what that means, and where it was set."""
     return [
-        [*register_pieces(register, selected), (f" ({origin_text(stages, index, register.name)})", "dim")]
+        [*register_pieces(register, selected), origin_note(stages, index, register.name)]
         for register in stages[index].reads
     ]
 
 
-def origin_text(stages: Sequence[ExplainedStage], index: int, name: str) -> str:
-    """Return in which table the register that a stage reads was set."""
+def origin_note(stages: Sequence[ExplainedStage], index: int, name: str) -> Piece:
+    """Return in which table the register that a stage reads was set, in parentheses."""
+    return tr(" ({text})", text=_origin_text(stages, index, name)), "dim"
+
+
+def _origin_text(stages: Sequence[ExplainedStage], index: int, name: str) -> str:
     setter = find_setter(stages, index, name)
     if setter is None:
         return tr("not set")
     table = stages[setter].stage.number
     if stages[setter].block is stages[index].block:
         return tr("set in table {table}", table=table)
+    if name == OUTPORT and replaces_outport(stages[setter]):
+        return tr("set by output in ingress table {table}", table=table)
+    is_cleared = name not in stages[index].packet_before and values_set(stages[setter], name).get(name) != "0"
+    if is_cleared and "cleared_flags" in stages[index].assumption_keys:
+        return tr("cleared by the trace")
     return tr("set in ingress table {table}", table=table)
 
 

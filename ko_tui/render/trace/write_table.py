@@ -14,6 +14,7 @@ from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.releases import pipeline_of
 from ko_tui.ovn.explain.table_use import TableRef
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
+from ko_tui.ovn.explain.trace.writes import Write, is_read_by_output
 from ko_tui.render.explain.registers import table_label
 from ko_tui.render.folding import packed
 from ko_tui.render.glyphs import glyphs
@@ -27,7 +28,6 @@ from ko_tui.util.regex import regex
 if TYPE_CHECKING:
     from ko_tui.backend.paths.debugger.flow_facts import FlowFacts
     from ko_tui.ovn.explain.model import ExplainedStage
-    from ko_tui.ovn.explain.trace.writes import Write
 
 _GAP = 2
 _AFTER_COMMA = regex(r"(?<=[,.]) |(?<=[，、。])(?=.)")
@@ -49,11 +49,13 @@ def write_rows(
     table: list[tuple[Piece, Sequence[Line], Piece]] = [
         ((tr("Sets"), "dim"), [[(arrow, "dim")]], (tr("READ NEXT BY"), "dim"))
     ]
+    readers = (stages[write.reader] for write in writes if write.reader is not None)
+    is_near = all(reader.block is stages[index].block for reader in readers)
     for write in writes:
         name = write.after.name
         label: Piece = (one_line(name), SELECTED if value_name(name) == selected else "name")
         parts = change_parts(write, _NO_NAMES, is_selected=selected == FlowName("port", write.after.value))
-        table.append((label, parts, _reader(stages, index, write)))
+        table.append((label, parts, _reader(stages, index, write, is_near=is_near)))
     left = max(LABEL_CELLS, *(cell_len(label[0]) + _GAP for label, _, _ in table))
     right = max(cell_len(reader[0]) for _, _, reader in table)
     rows: list[Line] = []
@@ -94,16 +96,32 @@ def change_parts(write: Write, names: ObjectNames, *, is_selected: bool = False)
     return parts if is_obvious or not meaning else [*parts, [(meaning[1:], "")]]
 
 
-def _reader(stages: Sequence[ExplainedStage], index: int, write: Write) -> Piece:
-    """Return the stage that reads a write next. A header field without one needs no text: the receiver gets it."""
+def _reader(stages: Sequence[ExplainedStage], index: int, write: Write, *, is_near: bool) -> Piece:
+    """Return the stage that reads a write next. A header field without one needs no text: the receiver gets it.
+
+    ``is_near`` shortens its name: all readers on the page are in the pipeline of stage ``index``.
+    """
     if write.reader == index:
         return tr("this flow"), ""
     if write.reader is not None:
         reader = stages[write.reader]
         table = TableRef(reader.pipeline, reader.stage.table, reader.stage.name)
-        is_near = reader.block is stages[index].block
+        if is_read_by_output(write.after.name, reader):
+            return _output_label(reader, stages[index]), ""
         return table_label(table, pipeline_of(reader.stage.name)) if is_near else stage_label(reader), ""
     return (tr("no flow on this path") if is_register(write.after.name) else ""), "dim"
+
+
+def _output_label(reader: ExplainedStage, writer: ExplainedStage) -> str:
+    if reader.block is writer.block:
+        return tr("output in table {table}", table=reader.stage.number)
+    return tr("output in egress table {table}", table=reader.stage.number)
+
+
+def reader_label(name: str, reader: ExplainedStage) -> str:
+    """Return the stage that reads a register or field, with its action if the flow does not name what it reads."""
+    label = stage_label(reader)
+    return tr("the output action of {table}", table=label) if is_read_by_output(name, reader) else label
 
 
 def stage_label(stage: ExplainedStage) -> str:

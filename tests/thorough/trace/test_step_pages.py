@@ -126,7 +126,7 @@ def test_registers_that_an_action_reads_without_naming_them(demo: Cluster) -> No
     assert "reg4 stays 10.96.0.10 Service IP 15 pre_hairpin" in page(path, facts, "ls_in_lb")
     assert "reg4 0 → 10.96.0.10 Service IP no flow on this path" in page(path, facts, "ls_in_pre_stateful")
     routing = page(path, facts, "lr_in_ip_routing")
-    assert "flags.loopback 0 → 1 it may leave via its input port 27 ecmp_stateful_egr" in routing
+    assert "flags.loopback 0 → 1 it may leave via its input port output in table 27" in routing
     assert "reg0 part of xreg0[0..47] → 10.16.0.5 next hop 21 arp_resolve" in routing
 
 

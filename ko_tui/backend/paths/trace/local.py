@@ -176,7 +176,9 @@ def explain_flows(plan: TracePlan, trace: Trace, model: Model, *, backend: str) 
     """Correct a trace by the port bindings, and explain it. ``backend`` is the ``--lb-dst`` that it was made with."""
     _apply_bindings(plan, trace, model)
     names = _object_names(plan, trace, model)
-    return explain_trace(trace, names=names, backend=backend, with_texts=_WITH_TEXTS.get())
+    return explain_trace(
+        trace, names=names, backend=backend, states=plan.packet.ct, with_texts=_WITH_TEXTS.get()
+    )
 
 
 def _object_names(plan: TracePlan, trace: Trace, model: Model) -> ObjectNames:

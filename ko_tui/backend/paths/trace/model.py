@@ -241,7 +241,7 @@ def _with_hairpin(plan: TracePlan, flows: ExplainedTrace) -> ExplainedTrace:
     outcome.reason = "output"
     outcome.port = plan.packet.inport
     flows.trace.verdict = overall_verdict(flows.trace)
-    return explain_trace(flows.trace, backend=plan.lb_dst)
+    return explain_trace(flows.trace, backend=plan.lb_dst, states=plan.packet.ct)
 
 
 TraceLeg = Callable[..., Leg]

@@ -6,9 +6,13 @@ An assumption is a key of ``texts/ovn/assumptions.toml``.
 from __future__ import annotations
 
 from ko_tui.ovn.explain.catalogue import section_text
+from ko_tui.ovn.explain.dataflow import names_read
+from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.ovn.language.actions import Action, ActionCall
 from ko_tui.ovn.language.match import ChassisResident, Expression, walk
+from ko_tui.ovn.output.trace_model import Stage
 
+_LOOKUPS = ("ct_next", "ct_lb;", "ct_lb_mark;", "ct_dnat;", "ct_snat;")  # their result is a state
 _PRINTED = {  # by a part of what ovn-trace prints
     "default (use --ct": "default_ct",
     "not implemented": "not_implemented",
@@ -33,6 +37,21 @@ def action_assumptions(action: Action) -> list[str]:
 def printed_assumptions(text: str) -> list[str]:
     """Return the assumptions that a comment, an error or the header of a block reports."""
     return [key for part, key in _PRINTED.items() if part in text]
+
+
+def carry_assumptions(stage: Stage, packet: RunningPacket, *, models_nodes: bool) -> list[str]:
+    """Return the assumptions for a stage that uses a value which ovn-trace keeps or clears, unlike a real node."""
+    if models_nodes or not (packet.has_carried_state or packet.ingress_flags):
+        return []
+    names = names_read(stage.match, tuple(stage.actions))
+    uses_state = any(name.startswith(("ct.", "ct_")) for name in names) or any(
+        action.startswith(_LOOKUPS) for action in stage.actions
+    )
+    applies = {
+        "carried_state": packet.has_carried_state and uses_state,
+        "cleared_flags": any(name in packet.ingress_flags for name in names),
+    }
+    return [key for key, holds in applies.items() if holds]
 
 
 def match_assumptions(match: Expression) -> list[str]:

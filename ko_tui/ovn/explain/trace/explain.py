@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from itertools import islice
 
 from msgspec.structs import replace
@@ -16,6 +17,7 @@ from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.trace import symbolic_packet, verdict
 from ko_tui.ovn.explain.trace.assumptions import printed_assumptions
 from ko_tui.ovn.explain.trace.branches import Branch, following, steps
+from ko_tui.ovn.explain.trace.conntrack_state import Lookups, is_lookup
 from ko_tui.ovn.explain.trace.effect import add_effects
 from ko_tui.ovn.explain.trace.notes import skipped_template, trace_notes
 from ko_tui.ovn.explain.trace.reasons import reason_text
@@ -36,17 +38,19 @@ def explain_trace(
     version: OvnVersion | None = None,
     names: ObjectNames | None = None,
     backend: str = "",
+    states: Sequence[str] = (),
     with_texts: bool = True,
 ) -> ExplainedTrace:
     """Explain a trace. Malformed text does not raise an error.
 
-    Without ``version``, the release is inferred from the table numbers. ``backend`` is the ``--lb-dst`` that the trace
-    was made with. If ``with_texts`` is False, the stages get no sentences, registers or effects: that is faster.
+    Without ``version``, the release is inferred from the table numbers. ``backend`` and ``states`` are the ``--lb-dst``
+    and the ``--ct`` that the trace was made with. If ``with_texts`` is False, the stages get no sentences, registers or
+    effects: that is faster.
     """
     version = version or infer_version((stage.name, stage.table) for _, stage in trace.stages()) or DEFAULT
     names = names or ObjectNames()
     outcome = verdict.main_outcome(trace)
-    walk = _Walk(trace, version, names, backend, with_texts=with_texts)
+    walk = _Walk(trace, version, names, backend, states, with_texts=with_texts)
     hops = walk.run(outcome)
     stages = walk.stages
     reason = reason_text(outcome, stages, names) if outcome else ""
@@ -90,7 +94,14 @@ class _Walk:
     """Visits the nodes of a trace in printed order, and collects the explained ``stages``."""
 
     def __init__(
-        self, trace: Trace, version: OvnVersion, names: ObjectNames, backend: str, *, with_texts: bool
+        self,
+        trace: Trace,
+        version: OvnVersion,
+        names: ObjectNames,
+        backend: str,
+        states: Sequence[str],
+        *,
+        with_texts: bool,
     ) -> None:
         self.stages: list[ExplainedStage] = []
         self._evaluated = ("chassis", "ct_lb_mark_local") if trace.uses_bindings else ()
@@ -99,6 +110,9 @@ class _Walk:
         self._backend = backend
         self._with_texts = with_texts
         self._steps = list(steps(trace, symbolic_packet.packet_from_flow(trace.flow)))
+        self._models_nodes = trace.models_nodes
+        given = () if trace.models_nodes else states
+        self._lookups = Lookups(self._steps, version, given, crosses_patch_ports=not trace.models_nodes)
         self._last_at_indent: dict[int, ExplainedStage] = {}
 
     def run(self, outcome: Outcome | None) -> list[Waypoint]:
@@ -111,7 +125,7 @@ class _Walk:
                 if outcome is not None and step.node is outcome.stage:
                     hops = step.branch.trail.hops()
             elif isinstance(step.node, Block):
-                self._visit_block(step.node, step.branch)
+                self._visit_block(step.node, index)
             else:
                 self._visit_line(step.node, step.branch)
         if outcome is not None and outcome.stage is None and self._steps:  # the summary form has no stages
@@ -135,24 +149,39 @@ class _Walk:
             if in_same_pipeline:
                 later.append(beyond[-1])
         match_context = MatchContext(self._version, stage.name, self._names.for_match(stage.match))
-        return StageContext(match_context, later, beyond, self._backend, self._with_texts)
+        return StageContext(match_context, later, beyond, self._backend, self._with_texts, self._models_nodes)
 
-    def _visit_block(self, block: Block, branch: Branch) -> None:
+    def _visit_block(self, block: Block, index: int) -> None:
         """Apply the header of a block. Unless it starts a pipeline, its changes belong to the previous stage."""
+        branch = self._steps[index].branch
         packet = branch.packet
         is_pipeline = block.kind in ("ingress", "egress")
         if is_pipeline:
-            packet.clear_registers()
-            packet.fields["inport"] = block.inport or packet.fields.get("inport", "")
-            packet.fields["outport"] = block.outport
+            self._enter_pipeline(block, self._steps[index].block, packet)
         before = packet.copy()
         written = symbolic_packet.apply_text(packet, block.header)
+        if is_lookup(block):
+            self._lookups.apply(index, block, packet, was_tracked="ct_state" in before.fields)
+            written.append("ct_state")
         branch.trail.enter(block)
         previous = self._last_at_indent.get(branch.indent) or self._last_at_indent.get(0)
         if previous is not None and not is_pipeline:
             previous.assume(printed_assumptions(block.header))
             self._add_changes(previous, changed_names(written, before, packet), packet)
             branch.trail.record(previous.stage.name, before, packet)
+
+    def _enter_pipeline(
+        self, block: Block, left: Block | None, packet: symbolic_packet.RunningPacket
+    ) -> None:
+        """Prepare a packet for the pipeline ``block``, after it has ``left`` another."""
+        packet.clear_registers(is_egress=block.kind == "egress")
+        packet.fields["inport"] = block.inport or packet.fields.get("inport", "")
+        packet.fields["outport"] = block.outport
+        if left is None or left.datapath == block.datapath:
+            return
+        if self._models_nodes:
+            packet.clear_state()
+        packet.has_carried_state = "ct_state" in packet.fields
 
     def _add_changes(
         self, stage: ExplainedStage, names: list[str], packet: symbolic_packet.RunningPacket

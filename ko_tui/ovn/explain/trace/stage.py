@@ -13,7 +13,12 @@ from ko_tui.ovn.explain.match import MatchContext, match_objects, match_sentence
 from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue, Sentence
 from ko_tui.ovn.explain.priorities import purpose_of
 from ko_tui.ovn.explain.trace import symbolic_packet
-from ko_tui.ovn.explain.trace.assumptions import action_assumptions, match_assumptions, printed_assumptions
+from ko_tui.ovn.explain.trace.assumptions import (
+    action_assumptions,
+    carry_assumptions,
+    match_assumptions,
+    printed_assumptions,
+)
 from ko_tui.ovn.explain.trace.branches import BranchStep
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.ovn.explain.values import describe_value
@@ -39,6 +44,7 @@ class StageContext(Struct, frozen=True):
     beyond: Sequence[RequiredValues]  # the same for the rest of the branch
     backend: str  # the value of --lb-dst, or ""
     with_texts: bool
+    models_nodes: bool = False  # see Trace
 
 
 class _Execution(Struct):
@@ -105,7 +111,8 @@ def explain_stage(stage: Stage, step: BranchStep, context: StageContext) -> Expl
         explained.packet_before = packet.view()
         explained.packet = packet.view()
         return explained
-    revealed = _apply_match(explained, packet, context.match)
+    _apply_match(explained, packet, context.match)
+    explained.assume(carry_assumptions(stage, packet, models_nodes=context.models_nodes))
     before = packet.copy()
     execution = _Execution(packet, context)
     execution.run(stage)
@@ -114,12 +121,12 @@ def explain_stage(stage: Stage, step: BranchStep, context: StageContext) -> Expl
     explained.actions = [*_built_in_allow(stage), *execution.sentences]
     explained.packet_before = before.view()
     explained.packet = packet.view()
-    explained.changed = revealed + changed_names(execution.written, before, packet)
+    explained.changed = changed_names(execution.written, before, packet)
     explained.quiet = _only_clears_verdict(stage) or (bool(stage.actions) and not execution.has_effect)
     if context.with_texts:
         explained.match = match_sentence(stage.match, context.match.for_reads())
         explained.use = purpose_of(stage)
-        explained.registers = register_values(revealed + execution.written, packet, context.match)
+        explained.registers = register_values(execution.written, packet, context.match)
         explained.reads = register_values(
             registers_read(stage.match, tuple(stage.actions)), before, context.match.for_reads()
         )
@@ -144,20 +151,15 @@ def _describe_table(stage: Stage, step: BranchStep, *, with_texts: bool) -> Expl
     )
 
 
-def _apply_match(explained: ExplainedStage, packet: RunningPacket, context: MatchContext) -> list[str]:
-    """Record the objects and assumptions of the match, and what it reveals of the packet.
-
-    Return ``["ct_state"]`` if it reveals that: conntrack changed it just before this stage.
-    """
+def _apply_match(explained: ExplainedStage, packet: RunningPacket, context: MatchContext) -> None:
+    """Record the objects and assumptions of the match, and what it reveals of the packet. That is not a change."""
     match = explained.stage.match
     tree = parse_or_none(match, context.version)
     if tree is None:
-        return []
+        return
     explained.objects = match_objects(tree, context.names)
     explained.assume(match_assumptions(tree))
-    state = packet.fields.get("ct_state")
     symbolic_packet.learn(packet, required_values(match, context.version))
-    return ["ct_state"] if packet.fields.get("ct_state") != state else []
 
 
 def _only_clears_verdict(stage: Stage) -> bool:

@@ -74,11 +74,19 @@ class RunningPacket(Struct):
     bits: int = 0  # all registers as one number, for reading a part under another name
     unknown: int = 0  # the mask of the bits whose value is unknown
     stack: list[str] = field(default_factory=list)
+    has_carried_state: bool = False  # its ct_state is from before a patch port, where a real packet loses it
+    ingress_flags: dict[str, str] = field(default_factory=dict)  # in egress: those that ingress left set
 
     def copy(self) -> RunningPacket:
         """Return an independent packet with the same values."""
         return RunningPacket(
-            dict(self.fields), dict(self.registers), self.bits, self.unknown, list(self.stack)
+            dict(self.fields),
+            dict(self.registers),
+            self.bits,
+            self.unknown,
+            list(self.stack),
+            self.has_carried_state,
+            dict(self.ingress_flags),
         )
 
     def view(self) -> dict[str, str]:
@@ -101,6 +109,7 @@ class RunningPacket(Struct):
             self._write_register(name, mask, value)
         elif name.startswith("flags"):
             self.registers[name] = value
+            self.ingress_flags.pop(name, None)
         else:
             self.fields[name] = value
 
@@ -116,11 +125,18 @@ class RunningPacket(Struct):
             self.unknown &= ~mask
             self.bits = (self.bits & ~mask) | (number.value * _lowest_bit(mask) & mask)
 
-    def clear_registers(self) -> None:
-        """Reset registers and flags, as OVN does at the start of a pipeline."""
+    def clear_registers(self, *, is_egress: bool) -> None:
+        """Reset registers and flags, as ovn-trace does at the start of a pipeline."""
+        flags = {name: value for name, value in self.registers.items() if name.startswith("flags.")}
+        self.ingress_flags = {name: value for name, value in flags.items() if is_egress and value != "0"}
         self.registers.clear()
         self.bits = 0
         self.unknown = 0
+
+    def clear_state(self) -> None:
+        """Make the packet untracked."""
+        self.fields.pop("ct_state", None)
+        self.has_carried_state = False
 
     def add_state(self, flags: set[str], without: set[str]) -> None:
         """Set flags of ct_state, such as ``new``, and clear those in ``without``."""
@@ -207,7 +223,7 @@ def _apply_call(packet: RunningPacket, call: ActionCall, beyond: Sequence[Requir
         case ActionCall("ct_lb" | "ct_lb_mark" | "ct_lb_mark_local", {"backends": backends}) if backends:
             return _load_balance(packet, backends, beyond)
         case ActionCall("ct_clear"):
-            packet.fields.pop("ct_state", None)
+            packet.clear_state()
             return ["ct_state"]
         case ActionCall("push", {"field": field}):
             packet.stack.append(packet.read(str(field)))
@@ -248,15 +264,20 @@ def _apply_block_header(packet: RunningPacket, header: str) -> list[str]:
 
 def learn(packet: RunningPacket, match: RequiredValues) -> None:
     """Fill in unknown values from what a flow that matched requires."""
-    ct_flags: dict[str, set[str]] = {"0": set(), "1": set()}
     for name, values in match.items():
         value = _exact_value(values)
-        if name.startswith("ct."):
-            ct_flags[value or "0"].add(name.removeprefix("ct."))
-        elif value and _is_pending(packet, name):
+        if value and (_is_pending(packet, name) or packet.ingress_flags.get(name) == value):
             packet.write(name, value)
-    if ct_flags["1"] or (ct_flags["0"] and packet.fields.get("ct_state")):
-        packet.add_state(ct_flags["1"], without=ct_flags["0"])
+    flags, without = required_state(match)
+    if flags or (without and packet.fields.get("ct_state")):
+        packet.add_state(flags, without)
+
+
+def required_state(match: RequiredValues) -> tuple[set[str], set[str]]:
+    """Return the flags of ct_state that a match requires, and those that it excludes."""
+    tested = {name.removeprefix("ct."): values for name, values in match.items() if name.startswith("ct.")}
+    flags = {flag for flag, values in tested.items() if _exact_value(values) == "1"}
+    return flags, tested.keys() - flags
 
 
 def _is_pending(packet: RunningPacket, name: str) -> bool:
