@@ -5,14 +5,14 @@ A register lives for one pipeline, so the map has an entry for each pipeline tha
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import ClassVar
 
 from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.registers import RegisterField, find_register
+from ko_tui.ovn.explain.registers import RegisterField, find_register, replaced_field
 from ko_tui.ovn.explain.releases import PIPELINES, pipeline_of
 from ko_tui.ovn.explain.table_use import TableRef, TableUse, scan_table
 from ko_tui.ovn.explain.trace.symbolic_packet import register_bits
@@ -107,7 +107,8 @@ def _pipeline_registers(pipeline: str, uses: Sequence[TableUse], version: OvnVer
     for use in uses:
         for name in filter(_is_register, use.reads | use.sets | use.zeroes):
             if register := find_register(name, version=version, stage=use.table.stage):
-                known.setdefault((name, register.key), _Users(name, register)).add(use, name)
+                for value, part in _uses_by_value(name, register, use):
+                    known.setdefault((name, value.key), _Users(name, value)).add(part, name)
             else:
                 unknown.append((use, name))
     users = [*known.values(), *_add_by_bits(unknown, list(known.values()))]
@@ -116,6 +117,20 @@ def _pipeline_registers(pipeline: str, uses: Sequence[TableUse], version: OvnVer
             register_users.add_implicit(use)
     users.sort(key=lambda each: (name_order(each.name), min(each.reads | each.sets | each.zeroes)))
     return [_register_use(pipeline, each, users) for each in users]
+
+
+def _uses_by_value(
+    name: str, register: RegisterField, use: TableUse
+) -> Iterator[tuple[RegisterField, TableUse]]:
+    """Yield each value that a table has in a register, with its use. A table can read one value and set another."""
+    earlier = replaced_field(register, use.table.stage)
+    if earlier is None:
+        yield register, use
+        return
+    if name in use.reads:
+        yield earlier, replace(use, sets=frozenset(), zeroes=frozenset())
+    if name in use.sets | use.zeroes:
+        yield register, replace(use, reads=frozenset())
 
 
 def _add_by_bits(mentions: Iterable[tuple[TableUse, str]], known: Sequence[_Users]) -> Iterable[_Users]:

@@ -36,6 +36,8 @@ class RegisterField(Struct, frozen=True):
     stages: tuple[str, ...] = ()  # prefixes of the stages in which it has this meaning; empty for all
     read_in: tuple[str, ...] = ()  # the actions that read it without naming it
     set_in: tuple[str, ...] = ()
+    replaced_in: tuple[str, ...] = ()  # the stages that read it, and then put another value in its bits
+    becomes: str = ""  # the key of the field that has its value in later releases
     of_controller: bool = False  # the flows of ovn-controller itself set it
 
     def holds_in(self, version: OvnVersion) -> bool:
@@ -76,7 +78,13 @@ def as_read(field: RegisterField, stage: str) -> RegisterField:
     """Return the field that a stage reads at the location where it sets ``field``. Mostly it is the same."""
     if stage in _AFTER_AFFINITY_CHECK and field.key in _AFFINITY_FIELDS:
         return replace(field, key=_AFFINITY_FIELDS[field.key])
-    return field
+    return replaced_field(field, stage) or field
+
+
+def replaced_field(field: RegisterField, stage: str) -> RegisterField | None:
+    """Return the field that a stage reads and then overwrites with ``field``, or None."""
+    others = _fields_by_location()[canonical_location(field.location)]
+    return next((other for other in others if stage in other.replaced_in), None)
 
 
 def canonical_location(name: str) -> str:
@@ -102,6 +110,8 @@ def all_fields() -> tuple[RegisterField, ...]:
                 stages=tuple(entry.get("stages", ())),
                 read_in=tuple(entry.get("read_in", ())),
                 set_in=tuple(entry.get("set_in", ())),
+                replaced_in=tuple(entry.get("replaced_in", ())),
+                becomes=entry.get("becomes", ""),
                 of_controller=entry.get("of_controller", False),
             )
             fields.append(field)

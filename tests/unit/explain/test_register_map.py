@@ -13,9 +13,10 @@ from ko_tui.cli.entry import main
 from ko_tui.ovn import DEMO, load_database
 from ko_tui.ovn.explain.demo_flows import demo_survey
 from ko_tui.ovn.explain.derived_terms import register_users
-from ko_tui.ovn.explain.register_map import RegisterUse, datapath_registers
+from ko_tui.ovn.explain.register_map import RegisterUse, datapath_registers, register_map
 from ko_tui.ovn.explain.registers import all_fields, find_register
 from ko_tui.ovn.explain.stored_flows import stored_flows
+from ko_tui.ovn.explain.table_use import TableRef, scan_table
 from ko_tui.ovn.language.action_parser import parse as parse_actions
 from ko_tui.ovn.language.actions import Assign, ResultCall, walk
 from ko_tui.ovn.language.match import FieldRef, fields
@@ -148,3 +149,35 @@ def test_the_map_fits_and_has_every_table(width: int) -> None:
     assert " ".join(lines).count("acl_after_lb_eval") == sum(
         table.stage == "ls_in_acl_after_lb_eval" for use in registers for table in (*use.set_by, *use.read_by)
     )
+
+
+@pytest.mark.parametrize(
+    ("acl", "selection", "rows"),
+    [
+        ("next;", "ip", [("REG_NF_ID", [1], [2])]),
+        (
+            "reg0[22..29] = 1; next;",
+            "reg0[22..29] == 1",
+            [("REG_NF_GROUP_ID", [0], [1]), ("REG_NF_ID", [1], [2])],
+        ),
+    ],
+)
+def test_a_table_sets_the_value_that_the_next_one_reads(
+    acl: str, selection: str, rows: list[tuple[str, list[int], list[int]]]
+) -> None:
+    flows = {
+        "ls_in_acl_eval": acl,
+        "ls_in_pre_network_function": f"{selection} ; reg0[22..29] = 0; next;",
+        "ls_in_stateful": "ct_commit { ct_label.nf_id = reg0[22..29]; };",
+    }
+    uses = [scan_table(TableRef("ingress", number, stage), [flows[stage]]) for number, stage in enumerate(flows)]
+    assert [
+        (use.key, [table.number for table in use.set_by], [table.number for table in use.read_by])
+        for use in register_map(uses, "26.03")
+    ] == rows
+
+
+def test_the_hairpin_check_reads_the_service_ip_of_its_release() -> None:
+    uses = {use.name: use for use in demo_survey().registers if use.pipeline == "switch_ingress"}
+    assert ([table.stage for table in uses["reg1"].set_by], uses["reg1"].read_by) == (["ls_in_lb"], [])
+    assert "ls_in_pre_hairpin" in [table.stage for table in uses["reg4"].read_by]
