@@ -9,6 +9,7 @@ from typing import ClassVar, Literal
 from msgspec import Struct
 
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
+from ko_tui.ovn.explain.concepts import concept_facts
 from ko_tui.ovn.explain.dataflow import share_bits
 from ko_tui.ovn.explain.openflow.tables import table_numbers
 from ko_tui.ovn.explain.registers import RegisterField, all_fields, canonical_location
@@ -24,6 +25,7 @@ REGISTERS = "registers"
 TOPICS = (REGISTERS, *(pipeline.replace("_", " ") for pipeline in PIPELINES))
 """What is explained as a whole: the register map, and each pipeline."""
 _SPELLINGS = {"<->": "exchange", "=": "assignment"}
+_SHORT_CONCEPTS = {"switch": "logical switch", "router": "logical router"}
 _OPENFLOW_ONLY = {"nw_tos": "ip.dscp", "tp_src": "tcp.src", "tp_dst": "tcp.dst"}
 _UNNUMBERED_TABLES = {"ls_in_after_lb": "22.03"}  # of builds whose other tables are not recorded
 _OPENFLOW_REGISTERS = [f"{'x' * size}reg{number}" for size in range(3) for number in range(16 >> size)]
@@ -47,8 +49,9 @@ class Term(Struct, frozen=True):
     facts: Mapping[str, str] = {}
     register: RegisterField | None = None
     is_stage: bool = False  # a logical table, and not one of OpenFlow
+    history: Sequence[str] = ()  # of a register: what other releases keep in it
 
-    not_in_json: ClassVar[tuple[str, ...]] = ("register", "is_stage")
+    not_in_json: ClassVar[tuple[str, ...]] = ("register", "is_stage", "history")
 
     @property
     def is_in_flows(self) -> bool:
@@ -58,23 +61,38 @@ class Term(Struct, frozen=True):
 
 def topic_of(text: str) -> str:
     """Return the one of TOPICS that a text names, or ""."""
-    words = " ".join(text.lower().replace("_", " ").split())
-    return words if words in TOPICS else ""
+    words = sorted(text.lower().replace("_", " ").split())
+    return next((topic for topic in TOPICS if sorted(topic.split()) == words), "")
 
 
 def look_up(text: str, version: OvnVersion) -> list[Term]:
     """Return the meanings of a term in a release, else in the nearest release that has it; none for other text.
 
     The term can be copied from a flow: ``reg0[2] == 1``, ``!ct.est``, ``ct_lb_mark;``. It can also be the words
-    that the screens show for a table or register.
+    that the screens show for a table or register, or the name of a table without its prefix.
     """
     text = text.strip().lower()
-    return _look_up_name(text, version) or list(_look_up_words(text.replace("_", " "), version))
+    words = _SHORT_CONCEPTS.get(text, text.replace("_", " "))
+    terms = _look_up_name(text, version) or list(_look_up_words(words, version))
+    if any(term.kind == "concept" for term in terms):
+        return terms
+    tables = [term for stage in _stages_by_short_name().get(text, ()) for term in _look_up_name(stage, version)]
+    current = [table for table in tables if table.version == version]
+    return [*terms, *(table for table in current if table not in terms)] or tables
+
+
+@cache
+def _stages_by_short_name() -> dict[str, list[str]]:
+    """Return ``ls_in_pre_lb`` and ``ls_out_pre_lb`` for ``pre_lb``."""
+    stages: dict[str, list[str]] = {}
+    for stage in read_texts("ovn/stages"):
+        stages.setdefault(stage.split("_", 2)[-1], []).append(stage)
+    return stages
 
 
 def _look_up_words(words: str, version: OvnVersion) -> Iterator[Term]:
     if concept := meaning_of("concepts", words):
-        yield Term(words, "concept", version, concept.title, concept.meaning)
+        yield Term(words, "concept", version, concept.title, concept.meaning, facts=concept_facts(words, version))
         return
     for name in read_texts("ovn/stages"):
         if (stage := meaning_of("stages", name)) and stage.title.lower() == words:
@@ -84,9 +102,15 @@ def _look_up_words(words: str, version: OvnVersion) -> Iterator[Term]:
             yield from _registers(key.lower(), version)
 
 
+def name_in(text: str) -> str:
+    """Return OVN's spelling of the name in a text that was copied from a flow: ``reg0[2]`` for ``reg0[2] == 1``."""
+    text = _PREFIX.sub("", text.strip().lower()).replace("…", "..").removesuffix("[]")
+    name = canonical_location(_OPERAND.sub("", text))
+    return _other_names().get(name, name)
+
+
 def _look_up_name(text: str, version: OvnVersion) -> list[Term]:
-    name = canonical_location(_OPERAND.sub("", _PREFIX.sub("", text).replace("…", "..").removesuffix("[]")))
-    name = _other_names().get(name, name)
+    name = name_in(text)
     if name.partition("[")[0] not in _base_names() or not _has_valid_bits(name):
         return []
     for release in sorted(KNOWN, key=lambda other: abs(KNOWN.index(other) - KNOWN.index(version))):

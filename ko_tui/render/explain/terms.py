@@ -41,6 +41,9 @@ _LABELS = {  # in the order in which they are shown
     "same_as": N_("Same as"),
     "implies": N_("Implies"),
     "bits": N_("Bits"),
+    "tables": N_("Tables"),
+    "registers": N_("Registers"),
+    "see": N_("See also"),
 }
 _ORIGINS = {
     "cluster": N_("From the flows of this cluster (OVN {version})."),
@@ -52,13 +55,17 @@ _ORIGINS = {
 def term_lines(result: ExplainResult, width: int) -> list[Line]:
     """Return the explanation of a term, topic or set for ``width`` cells, and where its flows came from."""
     origin = text_lines(_describe_origin(result.flows), tone="dim") if result.flows else []
-    if len(result.terms or ()) > MAX_IN_FULL:
+    if _is_shortened(result.terms or ()):
         origin = text_lines(tr("To see which tables set and read them: explain registers"), tone="dim")
     return [
         *text_lines(*(finding.title for finding in result.findings)),
         *_content(result, width),
         *spaced(origin),
     ]
+
+
+def _is_shortened(terms: Sequence[Term]) -> bool:
+    return len(terms) > MAX_IN_FULL and any(term.register for term in terms)
 
 
 def _describe_origin(origin: FlowOrigin) -> str:
@@ -80,18 +87,31 @@ def _content(result: ExplainResult, width: int) -> list[Line]:
 def _meanings(terms: Sequence[Term], examples: Sequence[TableExample], *, is_surveyed: bool) -> list[Line]:
     """Return each meaning in full; or, for a register with many uses, the first in full and then a table."""
     by_stage = {example.stage: example for example in examples}
-    lines: list[Line] = []
-    in_full = terms if len(terms) <= MAX_IN_FULL else terms[:1]
-    for term in in_full:
+    lines = _overview(terms)
+    for term in terms[:1] if _is_shortened(terms) else terms:
         lines += [BLANK, *_entry(term)]
         if term.name in by_stage:
             lines += _example_lines(by_stage[term.name])
         elif term.is_stage and is_surveyed:
             lines += spaced(text_lines(tr("No example: in these flows, the table only passes packets on.")))
-    if len(terms) > MAX_IN_FULL:
+    if _is_shortened(terms):
         rows = [(term.name, term.place, term.title) for term in terms[1:]]
         lines += spaced(table_lines((tr("NAME"), tr("DATAPATH"), tr("MEANING")), rows))
-    return lines[1:]
+    return [*lines[1:], *_history_lines(terms[0].history)]
+
+
+def _overview(terms: Sequence[Term]) -> list[Line]:
+    """Return a row for each of several tables, below an empty line; [] for other terms."""
+    if len(terms) == 1 or any(term.kind != "table" for term in terms):
+        return []
+    rows = [(term.name, term.place or "OpenFlow", term.title) for term in terms]
+    return [BLANK, *table_lines((tr("NAME"), tr("DATAPATH"), tr("MEANING")), rows)]
+
+
+def _history_lines(history: Sequence[str]) -> list[Line]:
+    if not history:
+        return []
+    return [BLANK, [(tr("Changes between releases"), "strong")], *text_lines(*history, indent=" ")]
 
 
 def _entry(term: Term) -> Iterator[Line]:
@@ -100,8 +120,8 @@ def _entry(term: Term) -> Iterator[Line]:
     yield [(f" {glyphs().dot} ".join(context), "dim")]
     yield [(term.meaning, "")]
     for key, label in _LABELS.items():
-        if text := term.facts.get(key):
-            yield _labelled(tr(label), [(one_line(text), "")])
+        for number, text in enumerate(term.facts.get(key, "").splitlines()):
+            yield _labelled("" if number else tr(label), [(one_line(text), "")])
 
 
 def _example_lines(example: TableExample) -> Iterator[Line]:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.explain.set_names import is_set_reference
 from ko_tui.render.folding import FRAME
 from ko_tui.render.lines import Line
@@ -85,12 +86,18 @@ class Inspector:
         def show(lines: list[Line]) -> None:
             screen.show_text(term, lines=lines)
 
+        def show_without_cluster(_error: KoError) -> None:
+            try:
+                show(term_lines(None, None))
+            except UsageError as error:
+                screen.notices.warn(error.what)
+
         screen.run_task(
             "explain",
             term_lines,
             show,
             label=tr("explaining"),
-            on_error=None if is_set_reference(term) else lambda _error: show(term_lines(None, None)),
+            on_error=None if is_set_reference(term) else show_without_cluster,
             opens_screen=True,
         )
 
@@ -112,7 +119,7 @@ class Inspector:
         if lines:
             screen.app.push_screen(make_screen("explanation", screen.mode, text, lines, objects))
         else:
-            screen.notices.warn(tr("Only traces, flows and logs are explained. Try :status or :why POD."))
+            screen.notices.warn(tr("Text not recognized. Specify a term, match, action, trace, flow or log."))
 
 
 def _find_manifest(lookup: ObjectLookup, session: Cluster, _cancel: Cancel) -> tuple[str, str] | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.whois.owners import read_index
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.object_ref import ObjectRef
@@ -17,9 +18,16 @@ from ko_tui.util.regex import regex
 from ko_tui.widgets.menu import Action, ActionGroup, Menu
 
 _STAGE = regex(r"\bl[sr]_(?:in|out)_\w+")
+_PLAIN_WORD = regex(r"(?<![\w./@-])[A-Za-z]+(?![\w/@-]|\.\w)")
 
 
-def open_line_menu(screen: BaseScreen, known: Sequence[ObjectRef] = ()) -> None:
+def objects_in(session: Cluster, text: str, *, is_prose: bool) -> list[ObjectRef]:
+    """Return the objects that a line names. In prose, a plain word such as "hairpin" is not a name."""
+    names = _PLAIN_WORD.sub("_", text) if is_prose else text
+    return [owner.ref for owner in read_index(session).named_in(names)]
+
+
+def open_line_menu(screen: BaseScreen, known: Sequence[ObjectRef] = (), *, is_prose: bool = False) -> None:
     """Open the menu of the selected line, once the objects that it names are found, unless they are ``known``."""
     text = screen.copy_text()
 
@@ -34,7 +42,7 @@ def open_line_menu(screen: BaseScreen, known: Sequence[ObjectRef] = ()) -> None:
         return
     screen.run_task(
         "names",
-        lambda session, _cancel: [owner.ref for owner in read_index(session).named_in(text)],
+        lambda session, _cancel: objects_in(session, text, is_prose=is_prose),
         show,
         label=tr("finding the object"),
         on_error=lambda _error: show(()),  # the other actions need no cluster

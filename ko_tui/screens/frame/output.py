@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
 
-from ko_tui.backend.commands.whois.owners import read_index
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.render.folding import FRAME, is_table
 from ko_tui.render.lines import Line
+from ko_tui.screens.frame.named_objects import objects_in
 from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
 from ko_tui.screens.frame.text import FIND, TextScreen, line_count_text
 from ko_tui.texts.i18n import N_, tr
@@ -40,6 +40,7 @@ class OutputScreen(TextScreen):
     def __init__(self, mode: str, command: ParsedCommand) -> None:
         super().__init__(mode, command.name, lines=[])
         self.command = command
+        self.is_prose = command.name == "explain"
         self.heading = one_line(f":{command.name} {command.arguments}".strip())
         self._output = LineCollector(command, 0)
 
@@ -90,4 +91,4 @@ class OutputScreen(TextScreen):
 
     def current_object(self) -> ObjectLookup:
         text = self.copy_text()
-        return lambda session: next((owner.ref for owner in read_index(session).named_in(text)), None)
+        return lambda session: next(iter(objects_in(session, text, is_prose=self.is_prose)), None)

@@ -46,11 +46,12 @@ class TextScreen(BaseScreen):
         self.text = text
         self.language = language
         self.lines = lines
+        self.is_prose = bool(lines)
 
     def activate_line(self) -> None:
         from ko_tui.screens.frame.named_objects import open_line_menu  # not before the first paint
 
-        open_line_menu(self)
+        open_line_menu(self, is_prose=self.is_prose)
 
     def row_menu(self) -> Menu | None:
         """Return the line with the commands of the screen. Enter adds the objects that the line names."""
@@ -105,6 +106,7 @@ class CommandsScreen(TextScreen):
     def __init__(self, mode: str, commands: Sequence[str]) -> None:
         lines: list[Line] = [[(line, "dim" if line.startswith("#") else "")] for line in commands]
         super().__init__(mode, N_("commands"), lines=lines)
+        self.is_prose = False
         self._command_count = len(commands)
 
     def load(self, *, fresh: bool = False) -> None:

@@ -18,11 +18,16 @@ def explain_expression(text: str, version: OvnVersion, stage: str, *, is_match: 
 
 
 def explain_if_expression(text: str, version: OvnVersion = DEFAULT, stage: str = "") -> ExplainResult | None:
-    """Explain a text that is a valid match or list of actions; return None for other text, and for a number."""
+    """Explain a text that is a valid match or list of actions; return None for other text, and for a number.
+
+    The last action may lack its semicolon.
+    """
     text = text.strip()
     if len(text) > MAX_EXPRESSION or text.isdecimal():
         return None
-    result = explain_expression(text, version, stage, is_match=not text.endswith(";"))
-    return (
-        result if result.sentences and all(sentence.is_recognized for sentence in result.sentences) else None
-    )
+    readings = [(text, False)] if text.endswith(";") else [(text, True), (f"{text};", False)]
+    for source, is_match in readings:
+        result = explain_expression(source, version, stage, is_match=is_match)
+        if result.sentences and all(sentence.is_recognized for sentence in result.sentences):
+            return result
+    return None

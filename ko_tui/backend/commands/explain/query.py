@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from functools import partial
+from itertools import takewhile
 from typing import TYPE_CHECKING, Annotated, ClassVar
 
 from msgspec.structs import replace
@@ -17,6 +18,7 @@ from ko_tui.ovn.explain.set_names import is_set_name, is_set_reference
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion, known_release
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.input_limits import LINE_BYTES
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
@@ -27,6 +29,7 @@ STDIN = "-"
 _FLOW = N_("one match or action")
 
 _TRACES = N_("traces")
+_EXPRESSION = regex(r"[=&|!<>;]|^\w+\(.*\)$")
 _OF_TEXTS = ("file", "--text", "--all", "--compare")
 
 
@@ -92,6 +95,19 @@ class Explain(Query[ExplainResult], frozen=True):
         "--text": ("file",),
     }
     requires: ClassVar = {"--check": ("--match", "--action"), "--against": ("--match",)}
+
+    @classmethod
+    def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:
+        """Join the words of a term or expression without quotes. Raises UsageError for a sentence."""
+        words = list(takewhile(lambda word: not word.startswith("-"), args))
+        if len(words) < 3 or os.path.lexists(words[0]):
+            return args
+        from ko_tui.backend.commands.explain.terms import is_term, sentence_error  # loads the catalogues
+
+        text = " ".join(words)
+        if not (is_term(text) or _EXPRESSION.search(text)):
+            raise sentence_error(text)
+        return [text, *args[len(words) :]]
 
     @property
     def version(self) -> OvnVersion | None:
@@ -223,7 +239,7 @@ class Explain(Query[ExplainResult], frozen=True):
 
 def is_literal(argument: str) -> bool:
     """Return whether an argument is a quoted message, match or action, and not the name of a file."""
-    is_text = len(argument.split()) > 2 or any(sign in argument for sign in "=&|!<>;")
+    is_text = len(argument.split()) > 2 or _EXPRESSION.search(argument) is not None
     return is_text and not os.path.lexists(argument)
 
 

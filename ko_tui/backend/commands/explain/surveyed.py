@@ -9,14 +9,16 @@ from msgspec import UNSET
 
 from ko_tui.backend.commands.explain.result import ExplainResult, FlowOrigin, TableExample
 from ko_tui.backend.model.finding import Finding, Severity
-from ko_tui.errors import KoError
+from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.explain.demo_flows import demo_survey
 from ko_tui.ovn.explain.derived_terms import with_register_use, with_table_use
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.flow_survey import FlowSurvey
 from ko_tui.ovn.explain.glossary import REGISTERS, Term
+from ko_tui.ovn.explain.numbered_tables import numbered_tables
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.pipeline_tables import list_pipeline
+from ko_tui.ovn.explain.releases import PIPELINES
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.texts.i18n import tr
@@ -62,6 +64,18 @@ def explain_topic(topic: str, version: OvnVersion, cluster: Cluster | None) -> E
     origin = FlowOrigin("cluster" if counts else "release", version)
     return ExplainResult(
         pipeline=list_pipeline(name, version, counts), flows=origin, ok=True, findings=unread
+    )
+
+
+def explain_number(number: int, version: OvnVersion, cluster: Cluster | None) -> ExplainResult:
+    """Explain the tables with a number, as a cluster or else ``version`` numbers them. Raises UsageError."""
+    own, _ = _survey_cluster(cluster) if cluster else (None, [])
+    pipelines = (list_pipeline(name, version, own.flow_counts(name) if own else {}) for name in PIPELINES)
+    if terms := numbered_tables(number, pipelines, version):
+        return explain_terms(terms, [], cluster)
+    raise UsageError(
+        tr("OVN {version} does not have table {number}.", version=version, number=number),
+        tr("List the tables of a pipeline: {command}", command="explain switch ingress"),
     )
 
 

@@ -6,25 +6,31 @@ import os
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.glossary import TOPICS, look_up, term_names, topic_of
+from ko_tui.ovn.explain.dataflow import is_register
+from ko_tui.ovn.explain.glossary import TOPICS, Term, look_up, name_in, term_names, topic_of
+from ko_tui.ovn.explain.register_history import register_history
 from ko_tui.ovn.explain.set_names import is_set_reference
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.i18n import tr
 from ko_tui.util.input_limits import read_error
+from ko_tui.util.regex import regex
 from ko_tui.util.suggestions import did_you_mean, most_similar
 
 if TYPE_CHECKING:
     from ko_tui.backend.access.cluster.connection import Cluster
 
 MAX_TERM = 80  # characters
+_TABLE_NUMBER = regex(r"(?i)(?:table[ =]?)?([0-9]{1,3})")
 
 
 def is_term(text: str) -> bool:
-    """Return whether a text is a term of any OVN release, a topic, or a reference to a set."""
-    if is_set_reference(text) or topic_of(text):
+    """Return whether a text is a term of any OVN release, a topic, the number of a table, or a reference to a set."""
+    if is_set_reference(text) or topic_of(text) or _TABLE_NUMBER.fullmatch(text):
         return True
     return 1 <= len(text) <= MAX_TERM and text != "-" and bool(look_up(text, DEFAULT))
 
@@ -32,11 +38,19 @@ def is_term(text: str) -> bool:
 def explain_term(text: str, version: OvnVersion, cluster: Cluster | None = None) -> ExplainResult:
     """Explain a text that passes :func:`is_term`. Without a cluster, the demo's flows stand in for its own.
 
-    A finding notes a meaning of another release. Raises UsageError for a set that is not found.
+    A finding notes a meaning of another release. Raises UsageError for a set or a table that is not found.
     """
-    if is_set_reference(text):
+    if is_set_reference(text) and (cluster or not look_up(text, version)):
         return _explain_reference(text, cluster)
-    terms = [] if topic_of(text) else look_up(text, version)
+    if number := _TABLE_NUMBER.fullmatch(text):
+        from ko_tui.backend.commands.explain.surveyed import explain_number  # loads the code for flows
+
+        return explain_number(int(number[1]), version, cluster)
+    return _explain_name(text, version, cluster)
+
+
+def _explain_name(text: str, version: OvnVersion, cluster: Cluster | None) -> ExplainResult:
+    terms = [] if topic_of(text) else _with_history(look_up(text, version), text)
     findings = []
     if terms and terms[0].version != version:
         title = tr("OVN {version} does not have {name}.", version=version, name=terms[0].name)
@@ -48,6 +62,16 @@ def explain_term(text: str, version: OvnVersion, cluster: Cluster | None = None)
     if terms:
         return surveyed.explain_terms(terms, findings, cluster)
     return surveyed.explain_topic(topic_of(text), version, cluster)
+
+
+def _with_history(terms: list[Term], text: str) -> list[Term]:
+    """Return the terms for a text. If it names a register, the first has its values in other releases."""
+    if not terms or terms[0].kind not in ("register", "field"):
+        return terms
+    first, *others = terms
+    name = name_in(text)
+    history = register_history(name if is_register(name) else first.name, first.version)
+    return [replace(first, history=history), *others]
 
 
 def _explain_reference(text: str, cluster: Cluster | None) -> ExplainResult:
@@ -90,4 +114,25 @@ def existing_path(name: str, advice: str) -> Path:
 def unknown_term(name: str, advice: str) -> UsageError:
     """Return the error for an argument that is neither a term nor a file, with a similar term or the ``advice``."""
     suggestion = did_you_mean(most_similar(name, [*term_names(), *TOPICS]))
-    return UsageError(tr("Unknown term or file: {name}.", name=name), suggestion or advice)
+    return UsageError(tr("Unknown term or file: {name}.", name=name), suggestion or _name_terms(name) or advice)
+
+
+def sentence_error(text: str) -> UsageError:
+    """Return the error for several words that are not one term, such as a question. It names the terms in them."""
+    return UsageError(
+        tr("explain takes one term, match, action or file."),
+        _name_terms(text) or tr("Specify a term such as reg0[2], or put a message in quotes."),
+    )
+
+
+def _name_terms(text: str) -> str:
+    """Return the commands for the terms among some words, or "". A term of two words takes precedence."""
+    words = [word.strip("?,.\"'") for word in text.split()]
+    terms = []
+    while words:
+        pair = " ".join(words[:2])
+        term = pair if is_term(pair) else words[0]
+        del words[: 2 if term == pair else 1]
+        if is_term(term):
+            terms.append(f"explain {term}")
+    return tr("Try: {commands}", commands=", ".join(dict.fromkeys(terms))) if terms else ""
