@@ -111,3 +111,19 @@ def test_the_member_that_matched_comes_first() -> None:
     named = NamedSet("address_set", "a.b", [SetMember("10.0.0.1"), SetMember("10.1.0.0/16")])
     _, first, second = map(plain, set_lines(named, "10.1.2.3"))
     assert (first.split()[1:], second.split()) == (["10.1.0.0/16", "matched"], ["10.0.0.1"])
+
+
+@pytest.mark.parametrize(
+    ("name", "purpose"),
+    [
+        ("$svc_monitor_mac", "The source MAC of the probes"),
+        ("$np1.prod.ingress.allow.IPv4.0", "the sources that ingress rule 1 allows"),
+        ("$np1.prod_ip4", "the pods that the policy selects"),
+        ("@ovn.default.kube.ovn.worker", "the subnet's pods on one node"),
+        ("@node.kube.ovn.worker", "kubelet probes"),
+        ("@ovn.sg.kubeovn_deny_all", "that no security group allows"),
+    ],
+)
+def test_a_set_has_its_purpose(name: str, purpose: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", "explain", name]) == 0
+    assert purpose in " ".join(capsys.readouterr().out.split())
