@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from ko_tui.backend.commands.explain.switch_trace import ExplainedSwitchTrace, SwitchPass
 from ko_tui.ovn.explain.model import RegisterValue
 from ko_tui.ovn.explain.openflow.lookups import LookupRow
+from ko_tui.ovn.explain.wording import capitalize
 from ko_tui.render.explain.openflow import release_line, table_line
 from ko_tui.render.lines import BLANK, Line, padded, points, text_lines, warnings
 from ko_tui.texts.i18n import tr
@@ -63,15 +64,18 @@ def _pass_lines(switch_pass: SwitchPass, *, everything: bool) -> Iterator[Line]:
             ]
         else:
             yield from _lookup_lines(lookup, everything=everything)
-    yield [(tr("in the datapath"), "head")]
-    yield from points(switch_pass.words, "   ")
+    if switch_pass.datapath_actions == "drop":
+        yield [(tr("The datapath drops the packet."), "head")]
+    elif switch_pass.words:
+        yield [(tr("Datapath actions on the packet:"), "head")]
+        yield from points(switch_pass.words, "   ")
 
 
 def _lookup_lines(lookup: LookupRow, *, everything: bool) -> Iterator[Line]:
     yield table_line(lookup)
     if lookup.summary:
         yield _labelled(tr("Table"), [(lookup.summary, "")])
-    match = tr("{match}, priority {priority}", match=lookup.matches, priority=lookup.priority)
+    match = tr("{match} (priority {priority})", match=capitalize(lookup.matches), priority=lookup.priority)
     yield _labelled(tr("Match"), [(tr("no flow matches") if lookup.no_match else visible(match), "")])
     for number, register in enumerate(lookup.registers):
         yield _labelled("" if number else tr("Sets"), _value_pieces(register))

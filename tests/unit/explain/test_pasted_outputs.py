@@ -236,7 +236,7 @@ def test_another_bridge_on_the_way_has_no_tables_of_ovn(explain: Explain) -> Non
 def test_flows_of_another_bridge_have_no_tables_of_ovn(explain: Explain) -> None:
     out = explain("provider-bridge")
     assert out.startswith("Bridge br-external is not OVN's integration bridge")
-    assert "the in_port is 2" in out
+    assert "the OpenFlow input port is 2" in out
     assert "southbound" not in out
     assert "logical" not in out
 

@@ -100,3 +100,16 @@ def test_a_trace_without_its_indentation_is_explained_alike(name: str) -> None:
     text = {"unknown-mac": UNKNOWN_MAC, "ttl-0": TTL_0}.get(name) or recorded()["25.03", name]
     whole, flat = explained(text), explained(re.sub(r"(?m)^ +", "", text))
     assert (flat.headline, lookups(flat)) == (whole.headline, lookups(whole))
+
+
+def test_a_truncated_trace_names_its_last_table() -> None:
+    trace = explained("\n".join(TTL_0.splitlines()[:60]))
+    assert trace.headline == f"Incomplete trace: the text ends in table {lookups(trace)[-1].table}."
+    assert trace.has_failed
+    assert not any("atapath actions on" in plain(line) for line in switch_trace_lines(trace, everything=False))
+
+
+def test_the_fields_of_a_tunnel_have_a_meaning() -> None:
+    text = next(text for text in recorded().values() if "/0xffffff->tun_id" in text)
+    values = [each for lookup in lookups(explained(text)) for each in lookup.registers if "tun_" in each.name]
+    assert values and all(each.title.startswith("tunnel") and "/" not in each.value for each in values)

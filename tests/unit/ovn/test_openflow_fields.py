@@ -79,7 +79,7 @@ def test_load_and_set_field_have_the_same_words() -> None:
 def test_detrace_has_one_rule_for_each_line(margin: str) -> None:
     flows = explained(indent((FOLDER / "detrace-3.5.0.txt").read_text(), margin)).flows
     assert [flow.table for flow in flows] == [0, 8, 254, 9, 10, 11, 12, 13, 14]
-    assert (flows[0].priority, flows[0].matches) == (100, "the in_port is 1")
+    assert (flows[0].priority, flows[0].matches) == (100, "the OpenFlow input port is 1")
     assert flows[2].known
     assert "drop" not in flows[2].does
     assert "set the Service IP (reg4) to 10.96.0.1" in flows[-1].does

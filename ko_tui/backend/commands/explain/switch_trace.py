@@ -87,6 +87,9 @@ def explain_switch_trace(
     reason = _reason(trace, lookups)
     headline = _reason_headline(reason) if reason else _headline(trace)
     next_step = _next_step(trace, reason)
+    if _is_truncated(trace):
+        headline = _truncated_headline(lookups)
+        next_step = tr('Provide the whole output, up to its last "Datapath actions" line.')
     if fields := _missing_connection(trace):
         trace = replace(trace, verdict=OfVerdict.UNKNOWN, drop_reason="", outputs=[])
         reason = None
@@ -119,14 +122,30 @@ def _reason(trace: OfTrace, lookups: Sequence[LookupRow]) -> TraceReason | None:
     return drop_reason(lookups[:end], flow)
 
 
-def _reason_headline(reason: TraceReason) -> str:
-    lookup = reason.lookup
-    place = tr("table {table}", table=lookup.table)
+def _is_truncated(trace: OfTrace) -> bool:
+    """Return whether the text ends within a pass, before anything decides the verdict."""
+    if trace.verdict not in (OfVerdict.UNKNOWN, OfVerdict.UNFINISHED) or not trace.blocks:
+        return False
+    last = trace.blocks[-1]
+    return bool(last.rules or last.flow or last.recirculation) and not last.datapath_actions
+
+
+def _truncated_headline(lookups: Sequence[LookupRow]) -> str:
+    if not lookups:
+        return tr("Incomplete trace: the text ends before the first table.")
+    return tr("Incomplete trace: the text ends in {place}.", place=_place(lookups[-1]))
+
+
+def _place(lookup: LookupRow) -> str:
     if lookup.stage:
-        place = tr("{stage} (table {table})", stage=lookup.stage, table=lookup.table)
+        return tr("{stage} (table {table})", stage=lookup.stage, table=lookup.table)
+    return tr("table {table}", table=lookup.table)
+
+
+def _reason_headline(reason: TraceReason) -> str:
     return tr(
         "Dropped in {place}: {reason}." if reason.is_loss else "Sent to ovn-controller in {place}: {reason}.",
-        place=place,
+        place=_place(reason.lookup),
         reason=reason.text,
     )
 

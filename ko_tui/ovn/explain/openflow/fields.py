@@ -43,6 +43,7 @@ _CALLERS = {
 # Most names differ only in their header: dl_src is eth.src.
 _HEADERS = {"dl": "eth", "nw": "ip", "ipv6": "ip6", "icmp": "icmp4", "icmpv6": "icmp6"}
 _RENAMED = {"ip.src": "ip4.src", "ip.dst": "ip4.dst", "ip.tos": "ip.dscp", "eth.vlan": "vlan.vid"}
+_WHOLE_MASKS = {"ip.dscp": "/0x3f", "tun_id": "/0xffffff"}
 _FIELD = regex(r"(?s)(?:[no]xm_(?:of|nx)_)?(.*?)(?:\[(\d{0,3})(?:\.\.(\d{1,3}))?\])?$")
 _NORTHD_REGISTER = regex(r"x*reg\d\b")
 _HAS_BITS = regex(r"x*reg\d|flags|ct_mark|ct_label|vlan\.tci")
@@ -155,7 +156,7 @@ def _narrowest(name: str, low: int, high: int, version: OvnVersion) -> FieldRef:
 def _field_values(name: str, text: str, context: OpenFlowContext) -> FieldValues:
     """Return the value of a field. A register with a mask has one value for each part in the mask."""
     field = logical_field(name, context)
-    number = parse_number(text.removesuffix("/0x3f") if field.name == "ip.dscp" else text)
+    number = parse_number(text.removesuffix(_WHOLE_MASKS.get(field.name, "")))
     if number is None:
         return {field: StringConstant(text.strip('"'))}
     if field.name == "ip.dscp":

@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from msgspec.structs import asdict, replace
 
-from ko_tui.ovn.explain.catalogue import meaning_of
+from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.model import RegisterValue
 from ko_tui.ovn.explain.openflow.explain import ExplainedOpenFlow, describe_other_bridge, explain_in_table
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext
@@ -90,5 +90,13 @@ def _registers(rule: OfRule, table: OpenFlowTable, context: OpenFlowContext) -> 
         register = context.register(name)
         is_result_flag = register is not None and register.of_controller and register.kind == "bool"
         if value != "0" or (table.stages and not is_result_flag):
-            registers.append(register_value(name, value, context))
+            registers.append(_titled(register_value(name, value, context), context))
     return registers
+
+
+def _titled(register: RegisterValue, context: OpenFlowContext) -> RegisterValue:
+    """Give the title of the whole field to bits that have none of their own."""
+    whole = register.name.partition("[")[0]
+    if register.title != register.name or register_family(whole) or not meaning_of("fields", whole):
+        return register
+    return replace(register, title=context.short_title(whole))
