@@ -23,6 +23,7 @@ from ko_tui.widgets.shortcuts import Shortcut
 MIN_WARNING_WIDTH = 24  # of one that is cut
 MIN_CRUMBS_WIDTH = 14
 MIN_CLUSTER_WIDTH = 12
+MIN_FILTER_WIDTH = 16
 
 
 class Bar(Static):
@@ -138,6 +139,8 @@ def _shorten(crumbs: list[str], facts: list[Piece], spare: list[Piece], width: i
         spare.pop()
     if excess() > 0 and crumbs:
         crumbs[0] = _cut(crumbs[0], max(MIN_CLUSTER_WIDTH, cell_len(crumbs[0]) - excess()))
+    if excess() > 0 and len(crumbs) > 2 and crumbs[-1].startswith("/"):  # a filter
+        crumbs[-1] = _cut(crumbs[-1], max(MIN_FILTER_WIDTH, cell_len(crumbs[-1]) - excess()))
     while excess() > 0 and len(crumbs) > 2:
         del crumbs[1]
 

@@ -97,8 +97,12 @@ class FlowsScreen(BrowserScreen[Twins]):
             self.load()
 
     def crumbs(self) -> Sequence[str]:
+        return (self.datapath.name,)
+
+    def spare_facts(self) -> list[Piece]:
+        """Name the pods and Services whose flows the filter also finds."""
         pods = [endpoint.display_key for endpoint in self.subjects.endpoints]
-        return (self.datapath.name, named(pods, 1) if pods != [self.text] else "")
+        return [(named(pods, 1), "name")] if pods and pods != [self.text] else []
 
     def facts(self) -> list[Piece]:
         if self.text and not self._is_small:

@@ -99,6 +99,10 @@ class ContentScreen(WorkerScreen):
         """Return the titles that follow the title of the mode."""
         return (tr(self.crumb),)
 
+    def spare_facts(self) -> list[Piece]:
+        """Return the facts that the title line shows only if all its titles fit."""
+        return []
+
     def facts(self) -> list[Piece]:
         """Return the facts at the right of the title line, which come before those of the session."""
         text = self.count_text

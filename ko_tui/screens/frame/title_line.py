@@ -37,7 +37,7 @@ class TitleLine:
         session = screen.session
         screen.set_class(is_old(session, screen.taken_at), "-old")
         facts = self._content_facts()
-        optional: list[Piece] = []
+        optional = screen.spare_facts()
         if session is not None:
             facts = [*self._problem_facts(session), *facts]
             if session.paused_for:

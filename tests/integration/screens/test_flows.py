@@ -120,3 +120,22 @@ async def test_a_search_needs_no_enter_and_selects_the_largest_of_equal_switches
         await driven.sees("6 of 220", "6 of 369")
         assert not driven.app.screen.table.no_match_hint
         assert driven.app.screen.table.current.name == "ovn-default"
+
+
+async def test_a_filter_that_names_a_service_keeps_the_router_in_the_title(running: Running) -> None:
+    async with running((80, 24), open_session=open_demo) as driven:
+        driven.app.screen.run_line("lflow ovn-cluster")
+        await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
+        await driven.settled()
+        await driven.press("slash", *"hairpin", "enter")
+        await driven.until(lambda: bool(driven.app.screen.subjects.endpoints))
+        await driven.sees("ovn-cluster › /hairpin")
+
+
+async def test_a_concept_does_not_open_the_service_of_its_name(running: Running) -> None:
+    async with running((80, 24), open_session=open_demo) as driven:
+        driven.app.screen.run_line("explain hairpin")
+        await driven.sees("ls_in_pre_hairpin")
+        await driven.press("enter")
+        await driven.sees("This line")
+        assert "default/hairpin" not in driven.text()
