@@ -49,12 +49,7 @@ def action_sentences(actions: str | list[Action], context: MatchContext) -> list
 def action_sentence(action: Action, context: MatchContext) -> Sentence:
     """Explain one action. The actions within its braces become the children of the sentence."""
     if isinstance(action, ActionCall) and action.name == "ct_commit":
-        stored = [
-            Sentence(capitalize(_describe_stored(inner, context)), str(inner)) for inner in action.actions
-        ]
-        return Sentence(
-            capitalize(_describe_commit(action, context)), str(action), stored, includes_children=True
-        )
+        return _commit_sentence(action, context)
     children = (
         [action_sentence(inner, context) for inner in action.actions]
         if isinstance(action, ActionCall)
@@ -172,8 +167,6 @@ def _describe_conntrack(action: ActionCall, context: MatchContext) -> str | None
             return tr("look up the connection in conntrack")
         case "ct_commit_to_zone":
             return tr("commit the connection to the {zone} zone", zone=action.arguments["zone"].upper())
-        case "ct_commit":
-            return _describe_commit(action, context)
         case "ct_dnat" | "ct_snat" | "ct_dnat_in_czone" | "ct_snat_in_czone":
             return _describe_nat(action)
         case "ct_lb" | "ct_lb_mark" | "ct_lb_mark_local":
@@ -251,12 +244,14 @@ def _describe_lookup(action: ResultCall, title: str, arguments: list[str], conte
     return tr("set the {title}: {question}", title=field, question=question)
 
 
-def _describe_commit(action: ActionCall, context: MatchContext) -> str:
-    stored = [_describe_stored(inner, context) for inner in action.actions]
-    stored += [describe_assignment(name, value, context) for name, value in action.arguments.items()]
-    if not stored:
-        return tr("commit the connection to conntrack")
-    return tr("commit the connection to conntrack, with: {text}", text=join_list(stored))
+def _commit_sentence(action: ActionCall, context: MatchContext) -> Sentence:
+    """Explain ``ct_commit``. Each value that it stores with the connection is a child of the sentence."""
+    stored = [(_describe_stored(inner, context), str(inner)) for inner in action.actions]
+    stored += [
+        (describe_assignment(name, value, context), f"{name}={value}") for name, value in action.arguments.items()
+    ]
+    text = tr("commit the connection to conntrack, with:" if stored else "commit the connection to conntrack")
+    return Sentence(capitalize(text), str(action), [Sentence(capitalize(part), source) for part, source in stored])
 
 
 def _describe_stored(action: Action, context: MatchContext) -> str:
@@ -265,6 +260,9 @@ def _describe_stored(action: Action, context: MatchContext) -> str:
         meaning = meaning_of("fields", str(action.field))
         if meaning and meaning.yes:
             return meaning.yes if action.value.value else meaning.no
+    if isinstance(action, Assign) and isinstance(action.value, FieldRef):
+        title = context.short_title(str(action.field))
+        return tr("{title}: the value of {source}", title=title, source=str(action.value))
     return _describe(action, context) or str(action)
 
 

@@ -38,6 +38,7 @@ _DIRECTIONS = {
     **dict.fromkeys(("outport", "eth.dst", "ip4.dst", "ip6.dst"), N_("to {peer}")),
     **dict.fromkeys(("arp.tpa", "nd.target"), N_("for {peer}")),
 }
+_MACS = {"eth.src": N_("source MAC {mac}"), "eth.dst": N_("destination MAC {mac}")}
 _PORT_DIRECTIONS = {"inport": N_("in via {port}"), "outport": N_("out via {port}")}  # of no pod or node
 _WHOLE_TERMS = {
     'outport == "none"': N_("unknown destination"),
@@ -52,7 +53,7 @@ _WHOLE_TERMS = {
     "icmp4.type == 8": "ping",
     "icmp6.type == 128": "ping",
     "(ip4 && icmp4.type == 3 && icmp4.code == 4) || (ip6 && icmp6.type == 2 && icmp6.code == 0)": N_(
-        "ICMP too big"
+        'ICMP error "packet too big"'
     ),
     "ip.proto == 112": "VRRP",
 }
@@ -68,6 +69,7 @@ _SHORT_NAMES = {
     "mldv2": "MLDv2",
     "eth.mcast": N_("multicast"),
     "ip.later_frag": N_("a later fragment"),
+    "flags.tunnel_rx": N_("received through a tunnel"),
     "ct.new": tr_in("conntrack", "new"),
     "ct.est": N_("established"),
     "ct.rel": N_("related"),
@@ -174,6 +176,8 @@ def _summarize_term(term: Expression, context: MatchContext, *, alone: bool = Fa
             return _summarize_bit(str(term), True, context)
         case Not(FieldRef() as bit):
             return _summarize_bit(str(bit), False, context)
+        case Not(ChassisResident(port)):
+            return _summarize_node(port, context.names, is_resident=False)
         case Not(inner):
             return tr("not {condition}", condition=_summarize_term(inner, context))
         case Compare():
@@ -181,9 +185,18 @@ def _summarize_term(term: Expression, context: MatchContext, *, alone: bool = Fa
         case Range():
             return _summarize_range(term, context)
         case ChassisResident(port):
-            return tr("on the node of {port}", port=port_label(port, context.names))
+            return _summarize_node(port, context.names, is_resident=True)
     summary = _summarize_group(term, context)
     return summary if alone else f"({summary})"
+
+
+def _summarize_node(port: str, names: ObjectNames, *, is_resident: bool) -> str:
+    """Return on which nodes a flow applies."""
+    owner = names.port(port)
+    label = port_label(port, names)
+    if owner is not None and owner.kind == "Node":
+        return tr("only on {node}" if is_resident else "on all nodes except {node}", node=label)
+    return tr("only on the node of {port}" if is_resident else "on all nodes except that of {port}", port=label)
 
 
 def _summarize_group(group: And | Or, context: MatchContext) -> str:
@@ -232,6 +245,8 @@ def _summarize_field(name: str, values: str, context: MatchContext) -> str:
     protocol, _, side = name.partition(".")
     if protocol in TRANSPORTS and side == "dst":
         return f"{protocol.upper()} {values}"
+    if name in _MACS:
+        return tr(_MACS[name], mac=values)
     if name in _DIRECTIONS:
         return tr(_DIRECTIONS[name], peer=values)
     return f"{context.short_title(name)} {values}"
@@ -246,7 +261,7 @@ def _summarize_value(value: Value, field: str, context: MatchContext) -> str:
         case AddressSet():
             return _set_members(value, context.names) or str(value)
     if field.startswith("eth.") and str(value) in context.names.addresses:
-        return tr("the MAC of {owner}", owner=address_label(str(value), context.names))
+        return tr("of {owner}", owner=address_label(str(value), context.names))
     kind = context.kind(field)
     return (
         describe_value(kind, str(value)) if kind == "protocol" else address_label(str(value), context.names)

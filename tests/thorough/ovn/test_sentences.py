@@ -92,7 +92,7 @@ ACTIONS = [
     (
         "",
         "ct_commit(ct_mark=7/15);",
-        "Commit the connection to conntrack, with: set the connection mark to 7/15",
+        "Commit the connection to conntrack, with:",
     ),
     (
         "",
@@ -149,7 +149,7 @@ ACTIONS = [
     (
         "",
         "ct_commit { ct_mark.blocked = 0; };",
-        "Commit the connection to conntrack, with: the connection was not blocked by an ACL",
+        "Commit the connection to conntrack, with:",
     ),
     (
         "ls_in_pre_hairpin",
