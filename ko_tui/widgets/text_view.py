@@ -12,6 +12,7 @@ from ko_tui.render.lines import Line, plain
 from ko_tui.widgets.line_view import LineView
 
 Colour = Callable[[str], Line]
+SCANNED_LINES = 1000  # a text can have millions of lines, so only this many are inspected
 
 
 def uncoloured(text: str) -> Line:
@@ -81,6 +82,10 @@ class TextView(LineView):
         at_end = self.cursor >= len(self.texts) - 1
         self.texts.extend(texts)
         self.lines_changed(cursor=len(self.texts) - 1 if follow and at_end else self.cursor)
+
+    def has_wider_line(self, width: int) -> bool:
+        """Return whether one of the first lines is wider than ``width``, so that the text scrolls sideways."""
+        return self.unfolded is None and any(len(text) > width for text in self.texts[:SCANNED_LINES])
 
     def line_count(self) -> int:
         return len(self.texts)

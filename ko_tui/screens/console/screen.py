@@ -17,6 +17,7 @@ from ko_tui.screens.console.runner import ToolRunner
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.prompt.completion_names import request_names
 from ko_tui.screens.frame.prompt.words import without_secrets
+from ko_tui.screens.frame.text import scroll_hints
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import SCREEN_MODES, Command, bindings
 from ko_tui.widgets.input_history import InputHistory
@@ -90,6 +91,9 @@ class ConsoleScreen(BaseScreen):
     def facts(self) -> list[Piece]:
         watching: list[Piece] = [(tr("watching"), "accent")] if self._runner.watching else []
         return [*watching, *super().facts()]
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return *super().hints(), *scroll_hints(self)
 
     def action_type(self) -> None:
         if not self.typing:

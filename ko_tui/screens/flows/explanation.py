@@ -9,11 +9,12 @@ from ko_tui.ovn.explain.objects import object_tokens
 from ko_tui.ovn.ovs_flow import summarize_flow
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.lines import Line
-from ko_tui.screens.frame.text import FIND, SCANNED_LINES, TextScreen
+from ko_tui.screens.frame.text import FIND, TextScreen
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.shortcuts import Shortcut
+from ko_tui.widgets.text_view import SCANNED_LINES
 
 if TYPE_CHECKING:
     from ko_tui.ovn.object_ref import ObjectRef

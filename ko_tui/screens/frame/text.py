@@ -19,7 +19,6 @@ from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
 
 FIND = Command("text.filter", Shortcut.FILTER, N_("Find a text"), N_("/find"), action="filter")
-SCANNED_LINES = 1000  # a text can have millions of lines, so only this many are inspected
 MAX_FACT_CHARACTERS = 10_000
 _HEADINGS = {"raw": N_("Raw output")}  # by crumb
 
@@ -77,9 +76,7 @@ class TextScreen(BaseScreen):
 
     def hints(self) -> Sequence[tuple[str, str]]:
         """Add the keys for reading long lines, if any line is cut off."""
-        texts = (text for view in self.query(TextView) for text in view.texts[:SCANNED_LINES])
-        is_cut = any(len(text) > self.app.size.width - FRAME for text in texts)
-        return *super().hints(), *((("← →", tr("scroll")),) if is_cut else ()), ("esc", tr("back"))
+        return *super().hints(), *scroll_hints(self), ("esc", tr("back"))
 
     def load(self, *, fresh: bool = False) -> None:
         if self.topic:
@@ -115,6 +112,12 @@ class CommandsScreen(TextScreen):
 
     def hints(self) -> Sequence[tuple[str, str]]:
         return ("y", tr("copy the command")), *super().hints()
+
+
+def scroll_hints(screen: BaseScreen) -> list[tuple[str, str]]:
+    """Return the keys that scroll sideways, if a line of the screen's text is cut off."""
+    is_cut = any(view.has_wider_line(screen.app.size.width - FRAME) for view in screen.query(TextView))
+    return [("← →", tr("scroll"))] if is_cut else []
 
 
 def line_count_text(count: int) -> str:

@@ -139,3 +139,9 @@ async def test_a_concept_does_not_open_the_service_of_its_name(running: Running)
         await driven.press("enter")
         await driven.sees("This line")
         assert "default/hairpin" not in driven.text()
+
+
+async def test_the_key_bar_shows_how_to_read_long_flows(running: Running) -> None:
+    async with running((80, 24), open_session=open_demo) as driven:
+        driven.app.screen.run_line("sbctl lflow-list")
+        await driven.sees("table=0", "← → scroll")
