@@ -248,10 +248,13 @@ def _commit_sentence(action: ActionCall, context: MatchContext) -> Sentence:
     """Explain ``ct_commit``. Each value that it stores with the connection is a child of the sentence."""
     stored = [(_describe_stored(inner, context), str(inner)) for inner in action.actions]
     stored += [
-        (describe_assignment(name, value, context), f"{name}={value}") for name, value in action.arguments.items()
+        (describe_assignment(name, value, context), f"{name}={value}")
+        for name, value in action.arguments.items()
     ]
     text = tr("commit the connection to conntrack, with:" if stored else "commit the connection to conntrack")
-    return Sentence(capitalize(text), str(action), [Sentence(capitalize(part), source) for part, source in stored])
+    return Sentence(
+        capitalize(text), str(action), [Sentence(capitalize(part), source) for part, source in stored]
+    )
 
 
 def _describe_stored(action: Action, context: MatchContext) -> str:

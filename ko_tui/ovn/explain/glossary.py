@@ -76,7 +76,9 @@ def look_up(text: str, version: OvnVersion) -> list[Term]:
     terms = _look_up_name(text, version) or list(_look_up_words(words, version))
     if any(term.kind == "concept" for term in terms):
         return terms
-    tables = [term for stage in _stages_by_short_name().get(text, ()) for term in _look_up_name(stage, version)]
+    tables = [
+        term for stage in _stages_by_short_name().get(text, ()) for term in _look_up_name(stage, version)
+    ]
     current = [table for table in tables if table.version == version]
     return [*terms, *(table for table in current if table not in terms)] or tables
 
@@ -92,7 +94,9 @@ def _stages_by_short_name() -> dict[str, list[str]]:
 
 def _look_up_words(words: str, version: OvnVersion) -> Iterator[Term]:
     if concept := meaning_of("concepts", words):
-        yield Term(words, "concept", version, concept.title, concept.meaning, facts=concept_facts(words, version))
+        yield Term(
+            words, "concept", version, concept.title, concept.meaning, facts=concept_facts(words, version)
+        )
         return
     for name in read_texts("ovn/stages"):
         if (stage := meaning_of("stages", name)) and stage.title.lower() == words:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.dataflow import share_bits
 from ko_tui.ovn.explain.registers import RegisterField, all_fields
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.texts.i18n import tr
@@ -17,7 +16,7 @@ def register_history(name: str, version: OvnVersion) -> list[str]:
 
 
 def _history(name: str, version: OvnVersion) -> Iterator[str]:
-    for field in all_fields():
+    for field in sorted(all_fields(), key=lambda each: _releases(each)[0]):
         later = _successor(field)
         if later is None:
             if _is_at(name, field) and not field.holds_in(version) and not _has_moved_here(field):
@@ -44,9 +43,8 @@ def _has_moved_here(field: RegisterField) -> bool:
 
 
 def _is_at(name: str, field: RegisterField) -> bool:
-    """Return whether a field is in the register ``name``. A wider register that overlaps it does not count."""
-    is_same_register = name.partition("[")[0] == field.location.partition("[")[0]
-    return name == field.location or (is_same_register and share_bits(name, field.location))
+    """Return whether a field is at ``name``, or in some bits of the whole register ``name``."""
+    return name in (field.location, field.location.partition("[")[0])
 
 
 def _releases(field: RegisterField) -> list[OvnVersion]:

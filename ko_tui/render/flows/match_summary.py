@@ -196,7 +196,9 @@ def _summarize_node(port: str, names: ObjectNames, *, is_resident: bool) -> str:
     label = port_label(port, names)
     if owner is not None and owner.kind == "Node":
         return tr("only on {node}" if is_resident else "on all nodes except {node}", node=label)
-    return tr("only on the node of {port}" if is_resident else "on all nodes except that of {port}", port=label)
+    return tr(
+        "only on the node of {port}" if is_resident else "on all nodes except that of {port}", port=label
+    )
 
 
 def _summarize_group(group: And | Or, context: MatchContext) -> str:

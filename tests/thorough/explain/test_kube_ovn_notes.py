@@ -38,7 +38,7 @@ FROM_SOURCE: dict[str, list[Statement]] = {
     "pkg/controller/acl_sampling.go in 1.16.4": [("Only with ACL sampling (since 1.16.4)", "ls_*_sample")],
     "pkg/controller/endpoint_slice.go": [
         (
-            "kube-ovn-controller has not programmed it, or the switch lacks the load balancer",
+            "kube-ovn-controller and the switch's load balancers",
             "ls_in_lb.trouble",
         ),
         ("a LoadBalancer IP has one only with the prefer-local option", "ls_in_lb"),
@@ -288,7 +288,7 @@ def network_policies() -> Statements:
         yield f"{rules}, tier {only(row['tier'] for row in allows)})", stage
         yield f"node access ({node})", stage
     yield f"{rules}), node access ({node})", "ls_out_acl"
-    yield f"Kubelet probes come from the node and are allowed at flow priority {node}", "ls_out_acl.trouble"
+    yield f"Kubelet probes are allowed at flow priority {node}", "ls_out_acl.trouble"
     yield (
         f"The ACL's own priority is {node - priority(nodes)} lower",
         "ls_in_acl",
@@ -305,11 +305,11 @@ def network_policies() -> Statements:
     yield "Where an egress NetworkPolicy drop takes effect", "ls_in_acl_after_lb_action"
     yield "Where an ingress NetworkPolicy or security group drop takes effect", "ls_out_acl_action"
     yield (
-        "A NetworkPolicy with egress drops what it does not list",
+        "An egress NetworkPolicy drops all traffic that it does not allow",
         "ls_in_acl_after_lb.trouble",
         "ls_in_acl_after_lb_eval.trouble",
     )
-    yield "The usual place of a NetworkPolicy drop", "ls_out_acl.trouble", "ls_out_acl_eval.trouble"
+    yield "Most NetworkPolicy drops", "ls_out_acl.trouble", "ls_out_acl_eval.trouble"
     yield "for the pods that a policy or security group selects", "port group.meaning"
     yield "for the peers of a policy rule", "address set.meaning"
 
@@ -350,7 +350,11 @@ def security_groups() -> Statements:
         "ls_in_acl",
         "ls_in_acl_eval",
     )
-    yield "A security group drops what it does not allow", "ls_in_acl.trouble", "ls_in_acl_eval.trouble"
+    yield (
+        "A security group drops all traffic that it does not allow",
+        "ls_in_acl.trouble",
+        "ls_in_acl_eval.trouble",
+    )
     yield "Where the egress drop of a security group takes effect", "ls_in_acl_action"
     yield "The rule itself is in the evaluation stage", "ls_in_acl_action"
     base = [
@@ -415,7 +419,7 @@ def routes() -> Statements:
     yield "ranks the source route of a subnet below the default route", "lr_in_ip_routing"
     assert "reg0 = 10.60.0.1;" in sources[0]["actions"]
     yield (
-        "In a custom VPC without a default route, a source route to the subnet's own gateway",
+        "In a custom VPC without a default route, the subnet's source route matches",
         "lr_in_ip_routing.trouble",
     )
     assert len(recorded("vpc-static-two-hops").manifests[0]["spec"]["staticRoutes"]) == 2
@@ -484,7 +488,7 @@ def nat() -> Statements:
     yield "OvnFip, OvnDnatRule", "lr_out_undnat"
     yield "OvnDnatRule, and", "lr_in_defrag"
     assert not recorded("fip-missing-ip").nb_added
-    yield "check that the OvnFip is ready", "lr_in_dnat.trouble"
+    yield "check that its OvnFip is ready", "lr_in_dnat.trouble"
     assert all(map(flows, ("lr_out_post_undnat", "lr_out_post_snat")))
     yield "Routers with NAT.", "lr_out_post_undnat", "lr_out_post_snat"
     assert flows("lr_in_gw_redirect", "cr-ten-a-external")

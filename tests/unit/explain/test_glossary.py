@@ -74,7 +74,16 @@ def test_words_of_the_screens_are_terms(text: str, name: str) -> None:
         ("explain egress", ["egress"]),
         ("explain switch", ["logical switch"]),
         ("explain $svc_monitor_mac", ["$svc_monitor_mac"]),
-        ("explain 0", ["ls_in_check_port_sec", "ls_out_pre_acl", "lr_in_admission", "lr_out_chk_dnat_local", "phy_to_log"]),
+        (
+            "explain 0",
+            [
+                "ls_in_check_port_sec",
+                "ls_out_lookup_fdb",
+                "lr_in_admission",
+                "lr_out_chk_dnat_local",
+                "phy_to_log",
+            ],
+        ),
         ("--demo explain table 13", ["ls_in_lb", "lr_in_nd_ra_response", "table=13"]),
     ],
 )
@@ -103,7 +112,7 @@ def test_what_a_learner_types(words: str, status: int, text: str, capsys: pytest
 
 
 def test_every_concept_leads_to_other_terms() -> None:
-    for name in read_texts("ovn/concepts"):
+    for name in read_texts("ovn/concepts").keys() - {"metadata"}:  # that is a register
         facts = look_up(name, DEFAULT)[0].facts
         assert facts, name
         assert all(is_term(line.removeprefix("explain ")) for line in facts.get("see", "").splitlines()), name

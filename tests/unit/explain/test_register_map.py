@@ -170,7 +170,9 @@ def test_a_table_sets_the_value_that_the_next_one_reads(
         "ls_in_pre_network_function": f"{selection} ; reg0[22..29] = 0; next;",
         "ls_in_stateful": "ct_commit { ct_label.nf_id = reg0[22..29]; };",
     }
-    uses = [scan_table(TableRef("ingress", number, stage), [flows[stage]]) for number, stage in enumerate(flows)]
+    uses = [
+        scan_table(TableRef("ingress", number, stage), [flows[stage]]) for number, stage in enumerate(flows)
+    ]
     assert [
         (use.key, [table.number for table in use.set_by], [table.number for table in use.read_by])
         for use in register_map(uses, "26.03")

@@ -106,7 +106,9 @@ def test_a_truncated_trace_names_its_last_table() -> None:
     trace = explained("\n".join(TTL_0.splitlines()[:60]))
     assert trace.headline == f"Incomplete trace: the text ends in table {lookups(trace)[-1].table}."
     assert trace.has_failed
-    assert not any("atapath actions on" in plain(line) for line in switch_trace_lines(trace, everything=False))
+    assert not any(
+        "atapath actions on" in plain(line) for line in switch_trace_lines(trace, everything=False)
+    )
 
 
 def test_the_fields_of_a_tunnel_have_a_meaning() -> None:

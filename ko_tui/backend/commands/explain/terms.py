@@ -114,7 +114,9 @@ def existing_path(name: str, advice: str) -> Path:
 def unknown_term(name: str, advice: str) -> UsageError:
     """Return the error for an argument that is neither a term nor a file, with a similar term or the ``advice``."""
     suggestion = did_you_mean(most_similar(name, [*term_names(), *TOPICS]))
-    return UsageError(tr("Unknown term or file: {name}.", name=name), suggestion or _name_terms(name) or advice)
+    return UsageError(
+        tr("Unknown term or file: {name}.", name=name), suggestion or _name_terms(name) or advice
+    )
 
 
 def sentence_error(text: str) -> UsageError:
