@@ -88,7 +88,8 @@ def _meanings(terms: Sequence[Term], examples: Sequence[TableExample], *, is_sur
     """Return each meaning in full; or, for a register with many uses, the first in full and then a table."""
     by_stage = {example.stage: example for example in examples}
     lines = _overview(terms)
-    for term in terms[:1] if _is_shortened(terms) else terms:
+    in_full = terms[:1] if _is_shortened(terms) else terms
+    for term in in_full:
         lines += [BLANK, *_entry(term)]
         if term.name in by_stage:
             lines += _example_lines(by_stage[term.name])

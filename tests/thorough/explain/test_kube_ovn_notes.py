@@ -35,6 +35,9 @@ FROM_SOURCE: dict[str, list[Statement]] = {
     "dist/images/patches/c1d265ad*.patch in 1.11": [
         ("Only some of Kube-OVN's own builds of OVN 22.03 have this table", "ls_in_after_lb")
     ],
+    "the flows of ls_in_lb in the demo, and REG_ORIG_DIP_IPV4 in tests/fixtures/explain/registers.tsv": [
+        ("Kube-OVN's build of OVN 25.03 copies the Service IP", "FRAGMENT_DIP_IPV4.meaning")
+    ],
     "pkg/controller/acl_sampling.go in 1.16.4": [("Only with ACL sampling (since 1.16.4)", "ls_*_sample")],
     "pkg/controller/endpoint_slice.go": [
         (
@@ -309,6 +312,8 @@ def network_policies() -> Statements:
         "ls_in_acl_after_lb.trouble",
         "ls_in_acl_after_lb_eval.trouble",
     )
+    yield "the sender's ACLs: the egress rules of a NetworkPolicy", "ingress.meaning"
+    yield "the receiver's ACLs: the ingress rules of a NetworkPolicy", "egress.meaning"
     yield "Most NetworkPolicy drops", "ls_out_acl.trouble", "ls_out_acl_eval.trouble"
     yield "for the pods that a policy or security group selects", "port group.meaning"
     yield "for the peers of a policy rule", "address set.meaning"
@@ -332,8 +337,8 @@ def tiers() -> Statements:
         if acl_purpose(row["priority"]) == "acl_sg_rule"
     ]
     yield (
-        f"{admin} is AdminNetworkPolicy, {usual} NetworkPolicy and security groups, "
-        f"{only(row['tier'] for row in rules)} baseline policy "
+        f"{admin}: AdminNetworkPolicy. {usual}: NetworkPolicy and security groups. "
+        f"{only(row['tier'] for row in rules)}: baseline policy, "
         f"and security groups with tier {recording.manifests[0]['spec']['tier']}",
         "REG_ACL_TIER.meaning",
     )

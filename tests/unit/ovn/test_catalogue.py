@@ -84,7 +84,7 @@ def test_every_register_is_found_where_its_release_keeps_it():
                 continue
             version = nearest(build.lstrip("v"))
             entry = read_data("registers")[row[0]]
-            stage = (entry.get("stages") or [""])[0]
+            stage = (entry.get("stages") or ["ls_" if entry["scope"] == "switch" else ""])[0]
             scope = entry["scope"]
             register = find_register(found[0], version=version, scope=scope, stage=stage)
             assert register is not None, (row[0], build, place)
