@@ -145,3 +145,11 @@ async def test_the_key_bar_shows_how_to_read_long_flows(running: Running) -> Non
     async with running((80, 24), open_session=open_demo) as driven:
         driven.app.screen.run_line("sbctl lflow-list")
         await driven.sees("table=0", "← → scroll")
+
+
+async def test_explain_takes_a_question_and_an_action_without_its_semicolon(running: Running) -> None:
+    async with running((80, 24), open_session=open_demo) as driven:
+        driven.app.screen.run_line("explain where is a hairpin detected")
+        await driven.sees("explain takes one term", "Try:")
+        driven.app.screen.run_line("explain ct_lb_mark(backends=1.1.1.1:53)")
+        await driven.sees("the only endpoint 1.1.1.1:53")
