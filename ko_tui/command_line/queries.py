@@ -145,7 +145,6 @@ QUERIES: dict[str, CommandEntry] = {
         examples={
             "'reg0[2]'": N_("Look up a table, register, field or action"),
             "registers": N_("Show which tables set and read each register"),
-            "router egress": N_("List the tables of a pipeline in order"),
             "ovn-controller.log": N_("Explain a log, a trace or flows; without a file, read standard input"),
             "--match 'ip4 && reg0[7] == 1'": N_("Explain the match of a logical flow"),
         },

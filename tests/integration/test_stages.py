@@ -25,7 +25,7 @@ def run_stages(
     )
 
 
-@pytest.mark.parametrize(("target", "count"), [("ci", 2), ("long", 9)])
+@pytest.mark.parametrize(("target", "count"), [("ci", 2), ("long", 10)])
 def test_a_failed_stage_hides_no_other(tmp_path: Path, target: str, count: int) -> None:
     failed = run_stages(tmp_path, "echo = FAILURES =; echo FAILED tests/a.py; exit 1", target)
     stages = len(list(tmp_path.glob("logs/*.log")))

@@ -48,7 +48,7 @@ class Explain(Query[ExplainResult], frozen=True):
     ] = ""
     pipeline: Annotated[
         str,
-        argument("ingress or egress, after switch or router: list its tables in order", metavar="PIPELINE"),
+        argument("ingress or egress, after switch or router: its tables", metavar="PIPELINE"),
     ] = ""
     text: Annotated[
         str | None, option("explain this text instead of a file", metavar="TEXT", hidden=True)
