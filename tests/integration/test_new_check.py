@@ -80,7 +80,9 @@ def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
     shutil.copytree(Path(ko_tui.__file__).parent, folder / "ko_tui")
     (folder / MODULE).write_text(SOURCE)
     (example,) = re.findall(r"```python\n(.*?) *```", (ROOT / "docs/architecture.md").read_text(), re.DOTALL)
-    (folder / "ko_tui/backend/network/subnets/labels.py").write_text(dedent(example))
+    (folder / "ko_tui/backend/network/subnets/labels.py").write_text(
+        dedent(example).replace(" in subnet", " not in subnet")
+    )
     return folder
 
 
@@ -102,4 +104,5 @@ def test_a_trace_reports_a_failed_read_of_a_new_check(checkout: Path) -> None:
 
 @pytest.mark.parametrize("command", ["status", "why subnet/ovn-default"])
 def test_the_example_of_the_manual(checkout: Path, command: str) -> None:
-    assert "subnet.unlabelled" in keys(checkout, command)
+    """The demo has no subnet with that label, so the copy has the opposite condition."""
+    assert "subnet.retired" in keys(checkout, command)

@@ -71,6 +71,8 @@ async def test_the_command_line_completes_names_arguments_and_remembers(running:
         assert {m.text for m in driven.heard(PromptLine.Submitted)} == {"theme ko-day"}
         await driven.command("nonsense")
         await driven.sees("Unknown command: nonsense")
+        await driven.command("reg0[1]")
+        await driven.sees("Did you mean :explain reg0[1]?")
         await driven.press("colon", "up")
         assert prompt(driven).field.value == "theme ko-day", "only what was understood is remembered"
         await driven.press("down")

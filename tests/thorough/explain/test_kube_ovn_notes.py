@@ -199,7 +199,7 @@ def switching() -> Statements:
         "drop;",
         'outport = "_MC_unknown"; output;',
     }
-    yield "Underlay subnets send it to the localnet port", "ls_in_l2_unknown"
+    yield "Underlay subnets send such packets to the physical network", "ls_in_l2_unknown"
     yield "Overlay subnets drop it, unless a pod has layer2_forward", "ls_in_l2_unknown"
     assert all(
         flows("ls_in_l2_lkup", f'"{port}"') for port in ("a2.tenant-a", "join-ovn-cluster", "_MC_flood_l2")
@@ -490,7 +490,7 @@ def nat() -> Statements:
     assert added("dnat", "Logical_Router", "load_balancer")
     assert all(flows(stage, "ct_dnat") for stage in ("lr_in_defrag", "lr_in_dnat", "lr_out_undnat"))
     yield f"OvnFip ({fip}), OvnDnatRule", "lr_in_dnat"
-    yield "OvnFip, OvnDnatRule", "lr_out_undnat"
+    yield "Used by OvnFip, OvnDnatRule", "lr_out_undnat"
     yield "OvnDnatRule, and", "lr_in_defrag"
     assert not recorded("fip-missing-ip").nb_added
     yield "check that its OvnFip is ready", "lr_in_dnat.trouble"

@@ -45,6 +45,11 @@ def test_the_cluster_selects_the_release(capsys: pytest.CaptureFixture[str]) -> 
     assert [term["version"] for term in json.loads(capsys.readouterr().out)["terms"]] == ["23.03"]
 
 
+def test_a_table_that_was_replaced_names_its_successor(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["explain", "ls_in_acl"]) == 0
+    assert "does not have ls_in_acl. See ls_in_acl_eval." in "".join(capsys.readouterr())
+
+
 def test_a_table_of_another_release_is_marked(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["explain", "ls_in_port_sec_l2", "--json"]) == 0
     assert [finding["key"] for finding in json.loads(capsys.readouterr().out)["findings"]] == [

@@ -38,12 +38,12 @@ def first(explained: ExplainedTrace, name: str) -> ExplainedStage:
         (
             "default/client default/server tcp 80",
             "ls_in_check_port_sec",
-            "source port security violation: no",
+            "port security violation by the sender: no",
         ),
         (
             "default/client default/server tcp 80 src-ip=10.16.0.99",
             "ls_in_check_port_sec",
-            "source port security violation: yes",
+            "port security violation by the sender: yes",
         ),
         ("default/client svc/default/hairpin tcp 80", "ls_in_pre_hairpin", "hairpin traffic: yes"),
         ("default/client default/server tcp 80", "ls_in_pre_hairpin", "hairpin traffic: no"),

@@ -16,7 +16,7 @@ from ko_tui.ovn.explain.glossary import TOPICS, Term, look_up, name_in, term_nam
 from ko_tui.ovn.explain.register_history import register_history
 from ko_tui.ovn.explain.set_names import is_set_reference
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import join, tr
 from ko_tui.util.input_limits import read_error
 from ko_tui.util.regex import regex
 from ko_tui.util.suggestions import did_you_mean, most_similar
@@ -54,6 +54,8 @@ def _explain_name(text: str, version: OvnVersion, cluster: Cluster | None) -> Ex
     findings = []
     if terms and terms[0].version != version:
         title = tr("OVN {version} does not have {name}.", version=version, name=terms[0].name)
+        if successors := _successors(terms[0], version):
+            title = f"{title} {tr('See {tables}.', tables=join(', ', successors))}"
         findings.append(Finding(key="explain.other_release", severity=Severity.INFO, title=title))
     if terms and not any(term.is_in_flows for term in terms):
         return ExplainResult(terms=terms, ok=True, findings=findings)
@@ -62,6 +64,13 @@ def _explain_name(text: str, version: OvnVersion, cluster: Cluster | None) -> Ex
     if terms:
         return surveyed.explain_terms(terms, findings, cluster)
     return surveyed.explain_topic(topic_of(text), version, cluster)
+
+
+def _successors(table: Term, version: OvnVersion) -> list[str]:
+    """Return the tables of a release that have the purpose and the pipeline of a table that it lacks."""
+    pipeline = table.name.split("_")[:2]
+    alike = look_up(table.title, version) if table.is_stage else ()
+    return [term.name for term in alike if term.version == version and term.name.split("_")[:2] == pipeline]
 
 
 def _with_history(terms: list[Term], text: str) -> list[Term]:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
+from ko_tui.backend.commands.explain.terms import is_term
 from ko_tui.backend.commands.query import Frontend, Write
 from ko_tui.backend.model.names.application_errors import error_target
 from ko_tui.command_line.global_options import COMMON_OPTIONS
@@ -121,6 +122,10 @@ def _run_other(screen: CommandHost, typed: TypedCommand) -> None:
         screen.notices.show(tr(":{name} is available only in: {place}", name=typed.name, place=view), "bad")
     elif line := line_for_kind(typed.name, typed.args):
         screen.run_line(f"{shlex.join(typed.before)} {line}")
+    elif is_term(typed.name):
+        screen.notices.show(
+            tr("Unknown command: {name}. Did you mean :explain {name}?", name=typed.name), "bad"
+        )
     else:
         screen.notices.show(tr("Unknown command: {name}. Press ? for help.", name=typed.name), "bad")
 
