@@ -51,7 +51,10 @@ class DocCommand(NamedTuple):
             return True
         query, options = parse_command(args[position], args[:position], args[position + 1 :])
         return not (
-            options.context or options.allow_write or any(isinstance(need, Live) for need in query.needs())
+            options.context
+            or options.allow_write
+            or "--as" in args
+            or any(isinstance(need, Live) for need in query.needs())
         )
 
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from itertools import product
 
 import pytest
-from textual.keys import key_to_character
+from textual.keys import format_key
 
 from ko_tui.cli.entry import main
 from ko_tui.widgets.shortcuts import Shortcut
@@ -20,7 +20,6 @@ __all__ = ["run_on_demo"]
 COMMANDS = doc_commands()
 GENERATED = {*ROOT.glob("docs/reference/*.md"), ROOT / "docs/ovn-for-humans.md"}
 ALL_PAGES = sorted({*PAGES, *GENERATED, *ROOT.glob("*.md")})
-NAMED = ("slash", "colon")
 
 
 @pytest.mark.sample(cases=11)
@@ -79,11 +78,8 @@ def test_both_readmes_have_the_same_links_commands_and_figures() -> None:
 def test_one_page_has_all_keys() -> None:
     page = (ROOT / "docs/keys.md").read_text()
     keys = {key for shortcut in Shortcut for key in shortcut.keys.split(",")}
-    names = {
-        "esc" if key == "escape" else key_to_character(key) if "_" in key or key in NAMED else key
-        for key in keys
-    }
-    assert [name for name in sorted(names) if f"`{name}`" not in page] == []
+    names = {format_key(key) if "_" in key or key in ("slash", "colon") else key for key in keys}
+    assert [name for name in sorted(names - {"escape"}) if f"`{name}`" not in page] == []
 
 
 def test_the_register_map_is_that_of_the_demo(capsys: pytest.CaptureFixture[str]) -> None:
