@@ -200,7 +200,7 @@ def switching() -> Statements:
         'outport = "_MC_unknown"; output;',
     }
     yield "Underlay subnets send such packets to the physical network", "ls_in_l2_unknown"
-    yield "Overlay subnets drop it, unless a pod has layer2_forward", "ls_in_l2_unknown"
+    yield "Overlay subnets drop them, unless a pod has layer2_forward", "ls_in_l2_unknown"
     assert all(
         flows("ls_in_l2_lkup", f'"{port}"') for port in ("a2.tenant-a", "join-ovn-cluster", "_MC_flood_l2")
     )
