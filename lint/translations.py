@@ -85,6 +85,8 @@ def check(language: str, messages: set[Message], *, update: bool) -> Iterator[st
     path = po_path(language)
     catalog = updated(read_catalog(path), messages)
     po, mo = serialize(catalog)
+    for entry, errors in read_po(io.BytesIO(po)).check():  # as pybabel compile does
+        yield f"{errors[0]}: {entry.id!r}"
     if update:
         path.write_bytes(po)
         path.with_suffix(".mo").write_bytes(mo)

@@ -57,7 +57,9 @@ class NetworkTree:
         subnet = max(self.network.subnets, key=lambda each: each.share, default=None)
         if subnet is None or subnet.share < 0.5:
             return ""
-        return tr("{name} is {percent}% full", name=one_line(subnet.name), percent=int(subnet.share * 100))
+        return tr(
+            "{name} is {percent} full", name=one_line(subnet.name), percent=f"{int(subnet.share * 100)}%"
+        )
 
     def section(self, width: int, height: int) -> list[Block]:
         """Return a heading and the tree, in ``height`` lines. Subnets with a problem are kept, and then the fullest."""
