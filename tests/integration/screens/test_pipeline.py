@@ -160,7 +160,7 @@ async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
         await driven.press("z", "g", "j")
         await driven.sees("(ct.est && ct.rpl && ct_mark.blocked == 1)", "→ ✖ dropped")
         await driven.press("enter")
-        await driven.sees("8 ls_in_acl · priority 65532", "Table The highest matching ACL")
+        await driven.sees("8 ls_in_acl · priority 65532", "Table Applies the sender's matching ACL")
         await driven.press("escape", "tab")
         assert driven.app.focused is browser.tables
         await driven.sees("Why These ACLs", "more: Kube-OVN")
