@@ -55,10 +55,12 @@ async def test_one_key_swaps_the_ends(running: Running) -> None:
 async def test_an_edit_keeps_a_protocol_without_a_port_and_marks_the_fork_of_a_lost_reply(
     running: Running,
 ) -> None:
-    async with running((80, 30), open_session=open_demo) as driven:
+    async with running((80, 48), open_session=open_demo) as driven:
         await driven.traced("dhcp-pod web-1 icmp")
         await driven.press("e", "ctrl+u", *"default/web-0", "enter")
-        await driven.sees("dhcp-pod -> default/web-0 icmp", "Reply lost", "◆ last trace")
+        await driven.sees("dhcp-pod -> default/web-0 icmp", "Reply lost")
+        await driven.settled()
+        await driven.sees("◆ last trace")
 
 
 async def test_another_endpoint_is_no_fork(running: Running) -> None:
