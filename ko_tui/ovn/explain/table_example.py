@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.explain.rules import holds_acls
-from ko_tui.ovn.output.lflow_list import Flow, StageFlows, parse_flow
+from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.util.regex import regex
 
 MAX_CANDIDATES = 400
@@ -19,12 +19,6 @@ _RARE_TRAFFIC = regex(r"ip6|icmp6|\bnd|xxreg|mcast|tunnel_rx|frag|svc_monitor|re
 def spread[T](items: Sequence[T]) -> Sequence[T]:
     """Return at most MAX_CANDIDATES items, at equal distances."""
     return items[:: len(items) // MAX_CANDIDATES + 1]
-
-
-def example_of(stage: StageFlows) -> Flow | None:
-    """Return the :func:`typical_flow` among the lines of a table."""
-    flows = (parse_flow(line.decode(errors="replace")) for line in spread(stage.lines))
-    return typical_flow([flow for flow in flows if flow.known])
 
 
 def acts(flow: Flow) -> bool:
