@@ -7,8 +7,6 @@ Run it as root, on an idle machine: on a busy one, CPU times can double. With ``
 ``SAME`` in ``_figures.py``. The docstring of each area has its other variables.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

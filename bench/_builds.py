@@ -1,7 +1,5 @@
 """The versions of ko-tui that are compared: this one, and the commit that ``BASELINE`` names."""
 
-from __future__ import annotations
-
 import compileall
 import io
 import os

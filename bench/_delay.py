@@ -1,7 +1,5 @@
 """A TCP proxy on the loopback that adds a round-trip time, and counts what passes. It does not limit bandwidth."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import socket

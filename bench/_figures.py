@@ -1,7 +1,5 @@
 """The lines that benchmarks print."""
 
-from __future__ import annotations
-
 SAME = 1.1
 """The highest ratio to the baseline that is within the noise."""
 

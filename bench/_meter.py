@@ -1,7 +1,5 @@
 """What a program costs itself and the lab's cluster. The lab must run in this process, and have no other client."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -4,8 +4,6 @@ The clock advances with the CPU time of the measured program, and jumps when the
 So the figures depend little on the load of the machine, and leave out the lab's own work.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import socket

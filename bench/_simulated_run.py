@@ -1,7 +1,5 @@
 """Run a program on a terminal behind a SimulatedNetwork, and drive the clock by the program's CPU time."""
 
-from __future__ import annotations
-
 import asyncio
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """A program on a pseudo-terminal: bytes that it writes, CPU that it takes, memory that it holds."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty

@@ -4,8 +4,6 @@ It needs an idle machine. A time is the CPU of all threads, plus the time in whi
 With ``STARTS=100``, count instead the starts with a trace that fail while other programs load every core.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

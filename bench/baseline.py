@@ -1,7 +1,5 @@
 """The CPU of whole commands against that of the commit that ``BASELINE`` names. Best of eleven, in turn."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 The cluster has ``PODS`` other pods (default 100). The commit ``BASELINE`` runs beside it.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time

@@ -3,8 +3,6 @@
 The default of 350 ``PODS`` gives ten nodes, the most whose rules a dashboard reads. ``BASELINE=commit`` runs beside it.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time

@@ -3,8 +3,6 @@
 The dashboard must still show a break soon. ``BASELINE=commit`` prints the same minutes of that commit.
 """
 
-from __future__ import annotations
-
 import os
 import tempfile
 import time

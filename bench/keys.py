@@ -3,8 +3,6 @@
 A measurement includes all threads, and lasts until the program is idle.
 """
 
-from __future__ import annotations
-
 import sys
 import tempfile
 import time

@@ -4,8 +4,6 @@
 ``BASELINE=commit`` adds the ratio to that commit.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import tempfile

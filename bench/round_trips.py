@@ -4,8 +4,6 @@ Depth is the number of requests that wait for each other. ``PODS=5000`` measures
 selects commands, ``WATERFALL=1`` draws every request, and ``KUBECTL_KO=file`` adds Kube-OVN's own script.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import tempfile

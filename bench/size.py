@@ -12,8 +12,6 @@ limit, nothing changes during a run, and the history is short. The nodes share o
 ``status`` read their samples twice.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import tempfile

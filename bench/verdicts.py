@@ -1,7 +1,5 @@
 """The verdicts of ``trace`` on the saved lab clusters, against the real connections that were recorded with them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from contextlib import closing
 

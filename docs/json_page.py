@@ -1,7 +1,5 @@
 """Write the reference of the JSON output from its schemas, and the keys of problems from their classes."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 

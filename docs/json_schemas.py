@@ -3,17 +3,12 @@
 The descriptions are in ``json_fields.toml``.
 """
 
-from __future__ import annotations
-
-import ast
 import inspect
-import sys
 import tomllib
 from collections.abc import Collection, Mapping
-from functools import cache, reduce
-from importlib import import_module
+from functools import reduce
 from pathlib import Path
-from types import ModuleType, UnionType
+from types import UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
 import msgspec
@@ -100,27 +95,14 @@ def _hint(struct: type, name: str) -> Any:
     owner = next(
         base for base in struct.__mro__ if name in vars(base) or name in inspect.get_annotations(base)
     )
-    module = sys.modules[owner.__module__]
-    names = _imported(module) | vars(module)
     attribute = getattr(struct, name)
     if (
         getter := getattr(attribute, "fget", None)
         or getattr(attribute, "func", None)
         or (inspect.isfunction(attribute) and attribute)
     ):
-        return get_type_hints(getter, localns=names)["return"]
-    return get_type_hints(owner, localns=names)[name]
-
-
-@cache
-def _imported(module: ModuleType) -> dict[str, Any]:
-    """Return what a module imports from the package, also if only for the type checker."""
-    return {
-        alias.asname or alias.name: getattr(import_module(node.module), alias.name)
-        for node in ast.walk(ast.parse(inspect.getsource(module)))
-        if isinstance(node, ast.ImportFrom) and node.module and node.module.startswith("ko_tui.")
-        for alias in node.names
-    }
+        return get_type_hints(getter)["return"]
+    return get_type_hints(owner)[name]
 
 
 def _is_subclass(hint: Any, base: Any) -> bool:

@@ -1,7 +1,5 @@
 """Write the page docs/ovn-for-humans.md from the catalogue of ko_tui.ovn: ``make docs``."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Iterator
 from itertools import groupby
@@ -9,6 +7,7 @@ from itertools import groupby
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts, section_text
 from ko_tui.ovn.explain.demo_flows import demo_survey
 from ko_tui.ovn.explain.derived_terms import register_users
+from ko_tui.ovn.explain.priorities import ACL_PURPOSES, POLICY_PURPOSES
 from ko_tui.ovn.explain.registers import RegisterField, all_fields
 from ko_tui.ovn.explain.releases import Release, releases
 from ko_tui.ovn.versions import KNOWN
@@ -165,8 +164,6 @@ def _texts(section: str) -> Iterator[tuple[str, ...]]:
 
 
 def _purposes() -> Iterator[tuple[str, ...]]:
-    from ko_tui.ovn.explain.priorities import ACL_PURPOSES, POLICY_PURPOSES
-
     for low, high, key in ACL_PURPOSES:
         span = str(low) if low == high else f"{low} to {high}"
         yield f"ACL {span}", section_text("purposes", key) or ""

@@ -1,7 +1,5 @@
 """Generate the reference of the command line, the JSON schemas and the man page: ``python -m docs.reference``."""
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

@@ -10,6 +10,9 @@ import _locale  # built in, so a file in the working directory cannot replace it
 import os
 import sys
 
+lazy from ko_tui.cli.entry import main as run
+lazy from ko_tui.util.lazy_imports import import_on_first_use
+
 INTERRUPTED = frozenset(128 + number for number in (_signal.SIGHUP, _signal.SIGINT, _signal.SIGTERM))
 _UTF_8_OR_UNSET = ("UTF-8", "ANSI_X3.4-1968", "ASCII")  # with those of the C locale in glibc and musl
 
@@ -62,8 +65,7 @@ def main() -> None:
     if sys.stdout and sys.stdout.encoding != "utf-8":  # a name may not exist in that encoding
         sys.stdout.reconfigure(errors="backslashreplace")  # type: ignore[union-attr]  # a TextIOWrapper
     ignore_working_directory()
-    from ko_tui.cli.entry import main as run
-
+    import_on_first_use()
     status = run()
     threading = sys.modules.get("threading")  # not loaded: there are no threads
     # After a signal, a thread may wait for a lock that the interrupted code held.

@@ -1,7 +1,5 @@
 """The Textual app: settings, theme, modes, and the session with the cluster."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import gc
@@ -13,7 +11,7 @@ from functools import partial
 from operator import call
 from pathlib import Path
 from queue import Empty, SimpleQueue
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
 from textual.actions import ActionParseResult
 from textual.binding import Binding
@@ -47,9 +45,11 @@ from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.keymap import ShortcutKeys, textual_keymap
 from ko_tui.widgets.scroll_bar import ThinBar
 from ko_tui.widgets.textual_compat import MISSING_WIDGET_ERRORS, CompatApp, ignore_missing_widgets
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.snapshot.database_files import find_saved
+lazy from ko_tui.screens.frame.app.leftovers import notify_of_leftovers
+lazy from ko_tui.screens.frame.app.session_opener import open_app_session
+lazy from ko_tui.screens.frame.prompt.advice import screen_advice
 
 # Animations cost frames, which are slow over SSH.
 os.environ.setdefault("TEXTUAL_ANIMATIONS", "none")
@@ -141,8 +141,6 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         self.app_resume_signal.subscribe(self, lambda _: self.action_redraw())
 
     def _screen_advice(self, text: str) -> str:
-        from ko_tui.screens.frame.prompt.advice import screen_advice  # the first paint must not wait for it
-
         session = self.session_holder.opened
         return screen_advice(text, session.pinned_options if session else None)
 
@@ -171,8 +169,6 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
             gc.set_threshold(5000)  # fewer full collections: each blocks keys for 50 ms per 1,000 pods
             gc.enable()
         if has_journal():
-            from ko_tui.screens.frame.app.leftovers import notify_of_leftovers  # imports the backend
-
             notify_of_leftovers(self)
         if self.start_command and isinstance(self.screen, BaseScreen):
             self.screen.run_line(self.start_command)
@@ -318,8 +314,6 @@ def first_mode(start: str, files: Sequence[str]) -> str:
     """
     if not files or start not in ("pods", "status") or files[0].endswith(".kosnap"):
         return start
-    from ko_tui.backend.access.snapshot.database_files import find_saved  # loads a part of the backend
-
     try:
         found = find_saved([Path(file) for file in files])
     except KoError:  # the screen reports it
@@ -350,6 +344,4 @@ def _log_in(options: argparse.Namespace) -> Callable[[], Cluster]:
 
 def _open_session(options: argparse.Namespace, context: str = "") -> Cluster:
     # The first paint must not wait for the backend.
-    from ko_tui.screens.frame.app.session_opener import open_app_session
-
     return open_app_session(options, context)

@@ -1,12 +1,11 @@
 """The configuration file: TOML in the XDG configuration directory. Each setting is annotated with its help."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Annotated, Any, get_args, get_type_hints
+lazy import tomllib
 
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.texts.i18n import N_, tr
@@ -106,8 +105,6 @@ def load(path: Path | None = None, warn: Warn = lambda _text: None) -> Settings:
         raise ConfigError(
             tr("{chosen} cannot be read: {error}.", chosen=chosen, error=reason_of(error))
         ) from error
-    import tomllib  # slow to import, and most users have no file
-
     try:
         values = check_nesting_depth(tomllib.loads(text))
     except (tomllib.TOMLDecodeError, RecursionError) as error:

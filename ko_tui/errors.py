@@ -1,7 +1,5 @@
 """Expected errors. Each has a description of what happened, and a next step."""
 
-from __future__ import annotations
-
 from typing import Self
 
 from ko_tui.texts.i18n import N_, Phrase, tr

@@ -4,8 +4,6 @@ python -m lint.advice          fails if there is such a text; see ko_tui/texts/i
 python -m lint.advice --list   prints all disruptive advice
 """
 
-from __future__ import annotations
-
 import re
 import sys
 

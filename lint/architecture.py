@@ -1,7 +1,5 @@
 """Check the structure of the package, and what its documents state about it: ``python -m lint.architecture``."""
 
-from __future__ import annotations
-
 import ast
 import re
 import sys
@@ -88,6 +86,29 @@ def eager_packages(package: Path) -> Iterator[str]:
             yield f"{path} imports a module of ko-tui. Import it where it is used."
 
 
+def misplaced_imports(package: Path) -> Iterator[str]:
+    """Yield a message for each import that is not at the top of its module, or that only postpones annotations."""
+    for path in sorted(package.rglob("*.py")):
+        tree = ast.parse(path.read_text())
+        for node in ast.walk(tree):
+            if isinstance(node, ast.ImportFrom) and node.module == "__future__":
+                yield f"{path}:{node.lineno} imports from __future__. Annotations are lazy without it."
+            elif isinstance(node, (ast.Import, ast.ImportFrom)) and node not in tree.body:
+                yield f"{path}:{node.lineno} has an import inside a block. Move it to the top, with 'lazy'."
+
+
+def eager_fields(package: Path) -> Iterator[str]:
+    """Yield a message for each field whose type is imported lazily. Structs and dataclasses evaluate it at once."""
+    for path in sorted(package.rglob("*.py")):
+        body = ast.parse(path.read_text()).body
+        imports = (node for node in body if isinstance(node, ast.ImportFrom) and node.is_lazy)
+        names = {alias.asname or alias.name for node in imports for alias in node.names}
+        for field in (item for node in body if isinstance(node, ast.ClassDef) for item in node.body):
+            parts = ast.walk(field.annotation) if isinstance(field, ast.AnnAssign) else ()
+            if any(isinstance(part, ast.Name) and part.id in names for part in parts):
+                yield f"{path}:{field.lineno} loads a lazy import. Put the type of the field in quotes."
+
+
 def own_clocks(package: Path) -> Iterator[str]:
     """Yield a message for each module of the backend that reads the time or sleeps without ``util/clock.py``."""
     for path in sorted((package / "backend").rglob("*.py")):
@@ -99,7 +120,7 @@ def own_clocks(package: Path) -> Iterator[str]:
 
 
 def import_cycles() -> Iterator[str]:
-    """Yield a message for a cycle. Imports within functions and under ``TYPE_CHECKING`` count too."""
+    """Yield a message for a cycle. Lazy imports count too."""
     graph = grimp.build_graph("ko_tui", cache_dir=None)
     try:
         TopologicalSorter(
@@ -115,6 +136,8 @@ if __name__ == "__main__":
         *unknown_names(described),
         *untrue_layers(),
         *eager_packages(PACKAGE),
+        *misplaced_imports(PACKAGE),
+        *eager_fields(PACKAGE),
         *own_clocks(PACKAGE),
         *import_cycles(),
     ]

@@ -4,8 +4,6 @@ python -m lint.limits            fails for a new or larger exception, and for on
 python -m lint.limits --shrink   first lowers the list to the present values; it never raises or adds one
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 import tomllib

@@ -1,7 +1,5 @@
 """Measures of how hard the package is to read. Each maps the places that are over a limit to their values."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections import Counter

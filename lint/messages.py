@@ -3,8 +3,6 @@
 Babel's own extractor works on tokens, and misses a call that is an argument of another.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from dataclasses import dataclass, field

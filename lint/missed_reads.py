@@ -3,8 +3,6 @@
 An UnreadError may be caught freely: the model notes it when it is raised.
 """
 
-from __future__ import annotations
-
 import ast
 import sys
 from collections.abc import Iterator

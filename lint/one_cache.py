@@ -1,7 +1,5 @@
 """Check that only ``access/`` and ``model/`` use the cache or state an age: ``python -m lint.one_cache``."""
 
-from __future__ import annotations
-
 import ast
 import re
 import sys

@@ -1,7 +1,5 @@
 """Refuse phrases that a tired reader has to read twice, in texts, docstrings and comments: ``python -m lint.style``."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator

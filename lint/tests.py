@@ -4,8 +4,6 @@ The folder of a test decides its target. ``tests/support/sampling.py`` checks th
 skipped, and each has a case that is not ``long``.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 import sys

@@ -4,8 +4,6 @@ python -m lint.translations            fails if a text lacks a translation, or a
 python -m lint.translations --update   first adds new texts, drops unused ones, and compiles the catalogues
 """
 
-from __future__ import annotations
-
 import argparse
 import io
 import re

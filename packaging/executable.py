@@ -4,8 +4,6 @@ It holds conda-forge's Python, which runs with glibc 2.17 and later, from any fo
 The build runs no program of the target, so one machine builds the files of all architectures.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

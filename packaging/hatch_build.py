@@ -1,7 +1,5 @@
 """Compile the translations whenever a wheel is built, also for an editable installation."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

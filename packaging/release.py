@@ -9,8 +9,6 @@
 CI runs the executable for amd64 on Debian 11 without Python. That for arm64 has run only in QEMU's user mode.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import re

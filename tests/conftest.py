@@ -7,8 +7,6 @@ A test is skipped only for a missing prerequisite (``support/prerequisites.py``)
 only to simulate a delay, to pace traffic, or to let a time limit pass.
 """
 
-from __future__ import annotations
-
 import gc
 import importlib
 import os
@@ -18,7 +16,6 @@ import signal
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -29,10 +26,10 @@ from ko_tui.texts.i18n import ENGLISH, set_cluster_flags, set_command_style, set
 from tests.support.crash_check import crashed_checks, no_crashed_checks
 from tests.support.exec_check import checked_execs, only_permitted_execs
 from tests.support.holes import marked_holes
-
-if TYPE_CHECKING:
-    from tests.support.lab.handle import ApiOnlyLab
-    from tests.support.lab.running import RunningLab
+lazy from tests.support.lab.cluster import Lab, LabUnavailable
+lazy from tests.support.lab.handle import ApiOnlyLab
+lazy from tests.support.lab.running import RunningLab
+lazy from tests.support.tapes.handles import in_lab, real
 
 __all__ = ["checked_execs", "crashed_checks", "marked_holes", "no_crashed_checks", "only_permitted_execs"]
 
@@ -142,8 +139,6 @@ def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> None:
     """A test or fixture that needs a lab is skipped where none can run; in CI that is a failure."""
     if call.excinfo is None or os.environ.get("CI") == "true":
         return
-    from tests.support.lab.cluster import LabUnavailable
-
     if call.excinfo.errisinstance(LabUnavailable):
         reason = str(call.excinfo.value)
         call.excinfo = pytest.CallInfo.from_call(lambda: pytest.skip(reason), call.when).excinfo
@@ -159,8 +154,6 @@ def tmp_path() -> Iterator[Path]:
 @pytest.fixture(scope="session")
 def running_lab() -> Iterator[RunningLab]:
     """A real OVN cluster with the API in front."""
-    from tests.support.lab.running import RunningLab
-
     with RunningLab() as lab:
         yield lab
 
@@ -168,8 +161,6 @@ def running_lab() -> Iterator[RunningLab]:
 @pytest.fixture(scope="session")
 def shared_api() -> Iterator[ApiOnlyLab]:
     """The API without a cluster, shared; ``api_lab`` is the way to it."""
-    from tests.support.lab.handle import ApiOnlyLab
-
     with ApiOnlyLab() as lab:
         yield lab
 
@@ -185,8 +176,6 @@ def api_lab(shared_api: ApiOnlyLab) -> Iterator[ApiOnlyLab]:
 @pytest.fixture
 def own_api() -> Iterator[ApiOnlyLab]:
     """An API of the test's own, for tests that change objects; it starts in under half a second."""
-    from tests.support.lab.handle import ApiOnlyLab
-
     with ApiOnlyLab() as lab:
         yield lab
 
@@ -194,9 +183,6 @@ def own_api() -> Iterator[ApiOnlyLab]:
 @pytest.fixture(autouse=True)
 def no_earlier_connections(request: pytest.FixtureRequest) -> None:
     """Remove the connections of earlier tests from shared labs. With them, ovs-vswitchd before 3.1.3 can abort."""
-    from tests.support.lab.cluster import Lab
-    from tests.support.tapes.handles import in_lab, real
-
     # Fixtures of a wider scope are set up before this one.
     for value in map(real, request.node.funcargs.values()):
         if isinstance(cluster := getattr(value, "cluster", value), Lab):

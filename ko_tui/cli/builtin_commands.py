@@ -1,10 +1,10 @@
 """The words that are about ko-tui itself, as in kubectl."""
 
-from __future__ import annotations
-
 import argparse
 import json
 from collections.abc import Sequence
+
+lazy from argcomplete.shell_integration import shellcode
 
 from ko_tui import JSON_SCHEMA, __version__
 from ko_tui.cli.help import exit_status_help
@@ -15,6 +15,7 @@ from ko_tui.command_line.plugin_aliases import FIRST_WORDS
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import tr
+lazy from ko_tui.cli.corrections import correction
 
 BUILTINS = ("help", "options", "version", "completion")
 SHELL_SETUP = {
@@ -40,8 +41,6 @@ def run_builtin(name: str, before: Sequence[str], after: Sequence[str]) -> int:
                 tr("Unknown option: {name}.", name=before[-1]), tr("ko-tui options lists the options.")
             )
         case _:
-            from ko_tui.cli.corrections import correction  # loads the queries
-
             hint = correction(name, [*before, *after], BUILTINS)
             note(tr("unknown command: {word!r}. {meant}", word=name, meant=hint))
             return UsageError.exit_code
@@ -77,6 +76,4 @@ def _completion_script(args: Sequence[str]) -> str:
         raise UsageError(tr("Unknown option: {name}.", name=unknown[0].partition("=")[0]))
     if args[0] not in SHELL_SETUP:
         raise UsageError(tr("Unknown shell: {shell}.", shell=args[0]), tr("Use bash, zsh or fish."))
-    from argcomplete.shell_integration import shellcode  # only this word needs it
-
     return shellcode(["ko-tui"], use_defaults=False, shell=args[0])

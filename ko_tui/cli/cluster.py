@@ -1,12 +1,9 @@
 """Open the cluster of a command, with notes on what is missing from it."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from functools import cache
-from importlib import import_module
 from typing import Any
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -17,6 +14,7 @@ from ko_tui.backend.commands.query import Frontend
 from ko_tui.cli.messages import confirm_large_read, lend_terminal
 from ko_tui.cli.signals import cancel_requests_on_signal
 from ko_tui.util.garbage import gc_paused
+from ko_tui.util.lazy_imports import preload
 from ko_tui.util.login import LoginTerminal, using_terminal
 from ko_tui.util.memory import limit_heap
 
@@ -55,5 +53,5 @@ def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
 def _import_client() -> None:
     """Import the package kubernetes. Its many objects are never garbage, so collections need not visit them."""
     with gc_paused():
-        import_module("ko_tui.backend.access.kube.client")
+        preload("ko_tui.backend.access.kube.client")
         gc.freeze()

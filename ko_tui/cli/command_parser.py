@@ -1,7 +1,5 @@
 """Turn the words of a command into its query and the global options."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

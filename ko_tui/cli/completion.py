@@ -1,7 +1,5 @@
 """Shell completion by argcomplete, from the parsers of the queries; also in the form that kubectl expects."""
 
-from __future__ import annotations
-
 import argparse
 import io
 import os

@@ -1,11 +1,8 @@
 """The names that shell completion offers. Objects are listed for one namespace at a time, and no command runs."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing, suppress
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
@@ -13,9 +10,9 @@ from ko_tui.backend.access.source import NAMESPACES, NODES, PODS, Resource
 from ko_tui.backend.model.names.syntax import KINDS_BY_ALIAS, VM_KINDS, kind_of
 from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.kinds.registry import KINDS
+lazy from ko_tui.backend.access.session import open_session
 
 NameReader = Callable[[SessionOptions, str], Iterable[str]]
 
@@ -61,8 +58,6 @@ def endpoints(options: SessionOptions, prefix: str) -> Iterator[str]:
 
 
 def _next_parts(cluster: Cluster, path: list[str]) -> Iterator[str]:
-    from ko_tui.backend.access.kinds.registry import KINDS  # commands and options are completed without it
-
     name = kind_of(path[0]) if path else ""
     kind = KINDS.get(VM_KINDS[0] if name in VM_KINDS else name)
     if not path:
@@ -83,8 +78,6 @@ def _objects(cluster: Cluster, resource: Resource, namespace: str) -> Iterator[s
 
 
 def _open(options: SessionOptions) -> closing[Cluster]:
-    from ko_tui.backend.access.session import open_session  # commands and options are completed without it
-
     return closing(open_session(options))
 
 

@@ -1,7 +1,5 @@
 """``ko-tui config``: every setting with its documentation, and every key."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Annotated, ClassVar
 
@@ -9,6 +7,8 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, TextResult, option
 from ko_tui.config import Settings, config_path, format_settings, load
+lazy from ko_tui.cli.key_list import list_keys
+lazy from ko_tui.screens.frame.app.setting_problems import setting_problems
 
 
 class ShowConfig(Query[TextResult], frozen=True):
@@ -26,12 +26,8 @@ class ShowConfig(Query[TextResult], frozen=True):
         file = Path(options.config) if options.config else None
         settings = Settings() if self.defaults else load(file, frontend.note)
         if settings.keys or settings.pod_columns or settings.theme != Settings.theme:
-            from ko_tui.screens.frame.app.setting_problems import setting_problems  # loads Textual
-
             for problem in setting_problems(settings):
                 frontend.note(problem)
         if self.keys:
-            from ko_tui.cli.key_list import list_keys  # loads Textual
-
             return TextResult(list_keys(settings.keys), ok=True)
         return TextResult(format_settings(settings, file or config_path()), ok=True)

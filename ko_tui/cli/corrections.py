@@ -1,7 +1,5 @@
 """What to run in place of a command that ko-tui does not have, such as one of kubectl's."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """Report an unexpected exception: two lines on standard error, and the traceback in ``crash.log``."""
 
-from __future__ import annotations
-
 import os
 import traceback
 

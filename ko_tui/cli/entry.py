@@ -3,8 +3,6 @@
 This module imports little: ``--help`` and the first paint wait for it.
 """
 
-from __future__ import annotations
-
 import contextlib
 import errno
 import gc
@@ -23,6 +21,11 @@ from ko_tui.command_line.removed import refuse_removed
 from ko_tui.errors import KoError, UsageError
 from ko_tui.texts.i18n import pick_language, set_cluster_flags, set_language, tr
 from ko_tui.util.concealed import conceal
+lazy from ko_tui.app import run
+lazy from ko_tui.cli import completion
+lazy from ko_tui.cli.builtin_commands import run_builtin
+lazy from ko_tui.cli.parser import parse_screen_args
+lazy from ko_tui.cli.run import run_command
 
 _DISK_FULL = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 
@@ -76,20 +79,14 @@ def _dispatch(args: list[str]) -> int:
     if name == "help":  # ko-tui help [COMMAND]
         return _dispatch([*before, "--help", *after[:1]])
     if name not in QUERIES:
-        from ko_tui.cli.builtin_commands import run_builtin  # loads argparse
-
         return run_builtin(name, before, after)
     gc.set_threshold(50_000)  # imported modules are never garbage, so frequent collections would be wasted
-    from ko_tui.cli.run import run_command  # loads msgspec and the backend
-
     status = run_command(name, before, after)
     sys.stdout.flush()  # a full disk must fail here, and not while Python exits
     return status
 
 
 def _complete(args: list[str]) -> int:
-    from ko_tui.cli import completion  # loads argcomplete
-
     if args[:1] == ["__complete"]:
         print(completion.complete_for_kubectl(args[1:]))
     else:
@@ -100,8 +97,6 @@ def _complete(args: list[str]) -> int:
 def _run_screen(args: list[str]) -> int:
     options: Any = default_args()
     if args:
-        from ko_tui.cli.parser import parse_screen_args  # plain "ko-tui" does not wait for argparse
-
         options = parse_screen_args(args)
     if options.timeout:
         raise UsageError(tr("--timeout needs a command."), tr("Omit it to start the terminal UI."))
@@ -112,8 +107,6 @@ def _run_screen(args: list[str]) -> int:
         )
     gc.disable()  # collections would only delay the first paint; the app enables them again
     os.environ.setdefault("TEXTUAL_FPS", "120")  # the details of a row are painted one frame after its cursor
-    from ko_tui.app import run  # loads Textual
-
     return run(options)
 
 

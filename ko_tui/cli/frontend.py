@@ -1,7 +1,5 @@
 """The terminal as the front end of a query: results on standard output, all else on standard error."""
 
-from __future__ import annotations
-
 import codecs
 import sys
 import threading

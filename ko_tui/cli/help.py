@@ -1,7 +1,5 @@
 """The help texts that argparse does not make: the list of commands, examples, and the exit statuses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from unicodedata import east_asian_width
 

@@ -1,7 +1,5 @@
 """The list of ``ko-tui config --keys``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ko_tui.texts.i18n import tr

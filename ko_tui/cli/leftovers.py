@@ -1,7 +1,5 @@
 """Notes on killed runs, from the journals on this machine. No cluster is contacted."""
 
-from __future__ import annotations
-
 from ko_tui.backend.commands.temporary.journal import read_journals
 from ko_tui.backend.model.facts.restore_journal import unfinished_restores
 from ko_tui.backend.model.facts.restore_progress import next_steps

@@ -1,7 +1,5 @@
 """Messages and questions on standard error, beside the result on standard output."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys
@@ -12,6 +10,7 @@ from contextlib import contextmanager
 from ko_tui.errors import KoError, NotConfirmed
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
+lazy from ko_tui.render.folding import wrapped
 
 
 class _ProgressLine:
@@ -68,8 +67,6 @@ def progress(text: str = "", above: Sequence[str] = ()) -> None:
 
 def _wrapped_rows(lines: Sequence[str]) -> Sequence[str]:
     """Return the rows of some lines, as far as the cursor can return to the first."""
-    from ko_tui.render.folding import wrapped  # Rich is slow to import.
-
     rows = [row for line in lines for row in wrapped(visible(line), _columns() - 1)]
     return tuple(rows[: (os.get_terminal_size(sys.stderr.fileno()).lines or 24) - 1])
 
@@ -118,8 +115,6 @@ def confirm(effect: str, *, target: str, given: str = "") -> None:
 
     ``given`` is the value of ``--yes``, which replaces the question and must equal ``target``.
     """
-    from ko_tui.render.folding import wrapped  # Rich is slow to import.
-
     lines = wrapped(tr(effect), _columns() - 3) if sys.stderr.isatty() else tr(effect).split("\n")
     detail("\n  ".join([tr("This will change the cluster:"), *lines]))
     if given:

@@ -1,19 +1,16 @@
 """Print what a renderer returns on standard output."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from ko_tui.cli.messages import detail, note
 from ko_tui.render.page import Block, Note, Unfolded, Verbatim
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.render.lines import Line, Tone
+lazy from ko_tui.render.folding import folded
+lazy from ko_tui.render.glyphs import plain_terminal
+lazy from ko_tui.render.lines import Line, Tone, in_ascii, plain, without_line_breaks
 
 STYLES: dict[Tone, str] = {
     "dim": "2",
@@ -72,10 +69,6 @@ def print_lines(lines: list[Line], *, fold: bool = True, max_rows: int = 0) -> N
     """Print lines, folded if the output is a terminal. Beyond ``max_rows``, the last row counts the others."""
     if not lines:
         return
-    from ko_tui.render.folding import folded
-    from ko_tui.render.glyphs import plain_terminal
-    from ko_tui.render.lines import in_ascii, plain, without_line_breaks
-
     is_utf = "utf" in (sys.stdout.encoding or "").lower()
     if not is_utf or (sys.stdout.isatty() and plain_terminal(os.environ)):
         lines = list(map(in_ascii, lines))

@@ -1,7 +1,5 @@
 """The parts that all parsers of the command line share, and the parser of the terminal UI."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Sequence
 from typing import Any

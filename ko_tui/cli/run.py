@@ -1,7 +1,5 @@
 """Run one command: parse it, check it, open its cluster, and print its result."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ko_tui.backend.access.cluster.audit import AuditLog
@@ -20,6 +18,8 @@ from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.render.formats import structured_text
 from ko_tui.texts.i18n import ENGLISH, current_language, set_cluster_flags, set_language, tr
 from ko_tui.util.files import has_journal
+lazy from ko_tui.cli.cluster import open_for_command
+lazy from ko_tui.cli.leftovers import note_leftovers
 
 
 def run_command(name: str, before: list[str], after: list[str]) -> int:
@@ -89,10 +89,6 @@ def _run_query(name: str, query: Query[Result], args: Any, options: SessionOptio
     frontend = TerminalFrontend(QUERIES[name], query, options, args.yes)
     with frontend.tracking():
         if query.uses_cluster(options):
-            from ko_tui.cli.cluster import (
-                open_for_command,  # refusals and offline commands do not wait for it
-            )
-
             with open_for_command(args, frontend) as cluster:
                 frontend.options = cluster.options  # the configuration may add --central-context
                 set_cluster_flags(cluster.options.add_cluster_flags)
@@ -106,6 +102,4 @@ def _run_query(name: str, query: Query[Result], args: Any, options: SessionOptio
 
 def _note_leftovers(command: str) -> None:
     if has_journal():
-        from ko_tui.cli.leftovers import note_leftovers  # there is seldom a journal
-
         note_leftovers(command)

@@ -1,7 +1,5 @@
 """Turn signals into cancellation, so that a command ends what it has started in the cluster."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal
@@ -10,17 +8,13 @@ import threading
 from _thread import start_new_thread
 from collections.abc import Iterator
 from types import FrameType
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.kube.cancel import Abort
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.cli.messages import note
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.texts.i18n import N_, tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-
+lazy from ko_tui.backend.access.cluster.connection import Cluster
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 CLEAN_UP_SECONDS = 10  # after which a signal counts as a second Ctrl-C

@@ -1,7 +1,5 @@
 """Build lines of ko-tui from what a user typed, so that they can be run as they are."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

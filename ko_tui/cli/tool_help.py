@@ -1,7 +1,5 @@
 """The help of the commands that run a tool, such as ``ko-tui nbctl --help``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from textwrap import TextWrapper
 

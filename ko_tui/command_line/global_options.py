@@ -1,15 +1,11 @@
 """The options that are not fields of a query: those of every command, of the terminal UI, and of some commands."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from types import SimpleNamespace
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from ko_tui.texts.i18n import LANGUAGES, N_, tr
-
-if TYPE_CHECKING:
-    from ko_tui.util.arguments import GroupedParser
+lazy from ko_tui.util.arguments import GroupedParser
 
 
 class GlobalOption(NamedTuple):

@@ -3,8 +3,6 @@
 An alias only rewrites words, so the parser, the guard and the confirmation of its command apply.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import takewhile

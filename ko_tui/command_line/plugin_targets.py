@@ -3,8 +3,6 @@
 Source: kube-ovn 1.17.6, pkg/ko/network.go and source_ref.go. Words that are not the plugin's are left to the parser.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.errors import UsageError

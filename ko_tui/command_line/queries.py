@@ -8,8 +8,6 @@ After adding one, run ``make translations record docs``. That records the output
 ``tests/unit/outputs/commands.py`` has lines for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import StrEnum
 from typing import Any, NamedTuple

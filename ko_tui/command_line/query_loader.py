@@ -1,15 +1,12 @@
 """Import the query and the renderer that an entry of ``queries.QUERIES`` names."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from pkgutil import resolve_name
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.query import Query, Result
-    from ko_tui.command_line.queries import CommandEntry
-    from ko_tui.render.page import Block, Page
+lazy from ko_tui.backend.commands.query import Query, Result
+lazy from ko_tui.command_line.queries import CommandEntry
+lazy from ko_tui.render.page import Block, Page
 
 
 def load_query(command: CommandEntry) -> type[Query[Result]]:

@@ -1,7 +1,5 @@
 """The argument parser of a query, made from its fields. The command line and the ``:`` line share it."""
 
-from __future__ import annotations
-
 import argparse
 import re
 import shlex
@@ -28,6 +26,7 @@ from ko_tui.render.help_formatter import HelpFormatter
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.arguments import ARGUMENTS, OUTPUT, GroupedParser
 from ko_tui.util.suggestions import did_you_mean, most_similar
+lazy from ko_tui.backend.model.names.syntax import is_unquoted_error
 
 # argparse passes its errors as finished English sentences. These are matched, to be translated.
 _MISSING = "the following arguments are required: "
@@ -213,8 +212,6 @@ class CommandLineParser(QueryParser):
         """Return the words with an application's error as one, if it was pasted without quotes."""
         if self.name not in _DESTINATION_AT or len(words) < 3:
             return words
-        from ko_tui.backend.model.names.syntax import is_unquoted_error  # --help does without it
-
         start = find_command(words) or 0
         if words[start] not in ("dial", "Get", "Post") and not words[start].endswith(
             ":"

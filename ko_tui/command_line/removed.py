@@ -1,7 +1,5 @@
 """The commands and options that ko-tui 0.4 had, and what to use instead."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import takewhile
 

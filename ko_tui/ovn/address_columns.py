@@ -4,8 +4,6 @@ The schema allows any string. Source: the logical flows of ovn-northd 23.03, 25.
 tests/lab/ovn_tools/test_invalid_values.py compares with this table.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 

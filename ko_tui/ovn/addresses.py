@@ -1,7 +1,5 @@
 """Addresses, networks, ranges and lists of them. Rows and annotations can hold any text, so nothing raises."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterable, Sequence
 from functools import lru_cache

@@ -4,8 +4,6 @@ OVN parses these columns, so their notation has no effect. The others stay as th
 the logical flows by its text, ovn-northd looks up ``ip_port_mappings`` by text, and address sets are too large.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The parts of a path, what they do with a packet, and how that is known."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 

@@ -1,7 +1,5 @@
 """A packet as the bytes of an Ethernet frame (RFC 791, 792, 768, 4443, 8200, 9293)."""
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 import struct

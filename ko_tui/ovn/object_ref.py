@@ -1,7 +1,5 @@
 """References to the rows of OVN and the objects of Kubernetes that a flow or a finding comes from."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 

@@ -1,7 +1,5 @@
 """Read the flows and action lists that Open vSwitch prints (ovs-fields(7), ovs-actions(7))."""
 
-from __future__ import annotations
-
 from ko_tui.ovn.packet import TRANSPORTS, with_port
 from ko_tui.util.regex import regex
 

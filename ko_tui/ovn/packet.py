@@ -4,8 +4,6 @@ The microflow of ovn-trace and the flow of ofproto/trace are built from one ``Pa
 Field names are those of ovn-sb(5) on the logical side and ovs-fields(7) on the OpenFlow side.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from enum import StrEnum

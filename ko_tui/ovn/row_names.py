@@ -4,9 +4,8 @@ These rules cannot be reversed: hyphens become dots, and a name that starts with
 object behind a row, compute the names of the objects that exist. Source: Kube-OVN 1.12 to 1.17, pkg/controller.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
+lazy from hashlib import sha256
 
 from ko_tui.util.regex import regex
 
@@ -80,8 +79,6 @@ def service_proxy_group(subnet: str, node: str) -> str:
 
 
 def _digest(text: str) -> str:
-    from hashlib import sha256  # it loads OpenSSL, which most commands on a snapshot do not need
-
     return sha256(text.encode()).hexdigest()
 
 

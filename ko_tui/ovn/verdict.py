@@ -1,7 +1,5 @@
 """The result of one pass through the logical flows."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 
 from ko_tui.ovn.effects import Effect

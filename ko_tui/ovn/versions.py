@@ -4,8 +4,6 @@ Source: Kube-OVN release images (1.10 and 1.11 ship OVN 22.03, 1.12 ships 22.12,
 1.15 and 1.16 ship 25.03).
 """
 
-from __future__ import annotations
-
 import re
 from typing import Literal, get_args
 

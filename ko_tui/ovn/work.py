@@ -3,8 +3,6 @@
 Work is counted in steps, not in time, so that all machines give the same answer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

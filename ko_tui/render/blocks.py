@@ -1,7 +1,5 @@
 """The blocks of a renderer as lines, for front ends that have no standard output."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 
 from ko_tui.render.lines import Line, Tone

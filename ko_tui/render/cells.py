@@ -1,7 +1,5 @@
 """The rows of a table as lines: how a text that is too long for its column is cut or wrapped."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from itertools import count
 
@@ -13,6 +11,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, cut
 from ko_tui.util.escaping import one_line
 from ko_tui.util.prefixes import common_prefix
+lazy from ko_tui.render.highlight import highlight
 
 
 class CellWriter[T]:
@@ -84,8 +83,6 @@ class CellWriter[T]:
                 return [(cell, column.tone)]
             words = cell.rstrip()  # a cursor in reverse video would show the colour of the spaces
             return [(words, column.tone(row)), (cell[len(words) :], "")]
-        from ko_tui.render.highlight import highlight
-
         text = cut(text[: width + 1], width)
         return [*highlight(text, column.language), (" " * (width - cell_len(text)) + self._gap, "")]
 

@@ -1,9 +1,6 @@
 """What changed in the network, one line for each object."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -11,13 +8,10 @@ from ko_tui.render.database_log import change_line, moment_text, origin_notes
 from ko_tui.render.lines import BLANK, Line, Piece, text_lines
 from ko_tui.texts.i18n import plural, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.changes.query import Changes, ChangesResult
-    from ko_tui.backend.model.database_log.log import DatabaseLog
-    from ko_tui.ovn.explain.changes.northbound import ChangeSet, ObjectChange
-    from ko_tui.render.page import Page
-
+lazy from ko_tui.backend.commands.changes.query import Changes, ChangesResult
+lazy from ko_tui.backend.model.database_log.log import DatabaseLog
+lazy from ko_tui.ovn.explain.changes.northbound import ChangeSet, ObjectChange
+lazy from ko_tui.render.page import Page
 
 TIME_CELLS = 8  # of a time without a date
 

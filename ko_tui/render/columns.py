@@ -1,18 +1,14 @@
 """The columns of a table and their widths."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from rich.cells import cell_len
 
 from ko_tui.render.lines import Tone
 from ko_tui.texts.i18n import N_, tr
-
-if TYPE_CHECKING:
-    from ko_tui.render.highlight import Syntax
+lazy from ko_tui.render.highlight import Syntax
 
 OPTIONAL_RANK = 6  # columns of this rank or higher are hidden before a column of rank 0 is cut
 ANSWER_SHARE = 0.38  # the share of the table width that an answer column gets before the others grow
@@ -36,7 +32,7 @@ class Column[T]:
     middle: bool = False  # cut in the middle, so that no two texts look the same
     key: Callable[[T], object] | None = None
     shown: Callable[[T], str] | None = None  # shorter than ``text``, which is what is searched and saved
-    language: Syntax = "plain"  # whose syntax is highlighted
+    language: "Syntax" = "plain"  # whose syntax is highlighted
     is_id: bool = False  # random characters, which the filter ignores
     is_answer: bool = False  # the main content of the table: it takes the spare width, and may wrap
     is_host: bool = False  # names of nodes: what all of them share is left out first

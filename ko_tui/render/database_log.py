@@ -1,17 +1,12 @@
 """Times and single changes from the database logs, as other views show them too."""
 
-from __future__ import annotations
-
 import time
-from typing import TYPE_CHECKING
 
 from ko_tui.render.lines import Line, Tone
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.model.database_log.log import DatabaseLog
-    from ko_tui.ovn.explain.changes.northbound import ObjectChange
+lazy from ko_tui.backend.model.database_log.log import DatabaseLog
+lazy from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
 _MAX_COMMAND_LENGTH = 120
 

@@ -1,10 +1,7 @@
 """Dropped packets: a line for each rule that drops them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -28,10 +25,8 @@ from ko_tui.render.page import Block, Page
 from ko_tui.texts.catalog import find_text
 from ko_tui.texts.i18n import N_, english, join, plural, tr
 from ko_tui.util.escaping import one_line, visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
-    from ko_tui.backend.commands.drops.query import Drops
+lazy from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
+lazy from ko_tui.backend.commands.drops.query import Drops
 
 HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("WHERE"), N_("RULE"), N_("OBJECT"), N_("AGE"))
 _NARROW_HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("RULE"))

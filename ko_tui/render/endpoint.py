@@ -1,9 +1,7 @@
 """Render one endpoint: the state of its network, what Kube-OVN gave it, and its interface."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.render.folding import packed
@@ -12,11 +10,9 @@ from ko_tui.render.lines import Line, Piece, padded, text_lines, warnings
 from ko_tui.render.status.signs import RANKS, sign
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.model.finding import Finding
-    from ko_tui.backend.network.services.related_objects import RelatedObject
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.model.finding import Finding
+lazy from ko_tui.backend.network.services.related_objects import RelatedObject
 
 _KIND_TITLES = {
     "pod": N_("Pod"),

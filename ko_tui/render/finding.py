@@ -1,7 +1,5 @@
 """Render one finding: its severity, title, evidence, effect and next step."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace

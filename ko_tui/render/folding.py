@@ -1,7 +1,5 @@
 """Wrap long lines to a width, at spaces and between Chinese characters."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache

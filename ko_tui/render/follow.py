@@ -1,9 +1,6 @@
 """The result of ``follow``: how many packets each point of the path saw, and where they are lost."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -17,11 +14,9 @@ from ko_tui.render.lines import BLANK, Line, padded, spaced, text_lines, warning
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.follow.query import Follow, FollowResult
-    from ko_tui.backend.model.finding import Finding
-    from ko_tui.render.page import Page
+lazy from ko_tui.backend.commands.follow.query import Follow, FollowResult
+lazy from ko_tui.backend.model.finding import Finding
+lazy from ko_tui.render.page import Page
 
 
 def render_follow(result: FollowResult, query: Follow, page: Page) -> list[Line]:

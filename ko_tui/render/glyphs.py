@@ -1,7 +1,5 @@
 """The signs and lines that are drawn, with an ASCII form for terminals that lack them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import NamedTuple

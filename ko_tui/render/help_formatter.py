@@ -1,20 +1,17 @@
 """Format the help of argparse in any language."""
 
-from __future__ import annotations
-
 import argparse
 import textwrap
 from typing import Any
 
 from ko_tui.texts.i18n import tr
+lazy from ko_tui.render.folding import wrapped
 
 
 def fold_help(text: str, width: int) -> list[str]:
     """Return a text in rows of ``width`` cells. Chinese has wide characters and no spaces."""
     if text.isascii():
         return textwrap.wrap(text, width, break_on_hyphens=False)
-    from ko_tui.render.folding import wrapped
-
     return wrapped(" ".join(text.split()), width)
 
 

@@ -1,12 +1,11 @@
 """Colours for OVN and OpenFlow text, by the project's Pygments lexers; one line at a time, on demand."""
 
-from __future__ import annotations
-
 from functools import lru_cache, partial
 from typing import Any, Literal
 
 from ko_tui.render.lines import Line, Piece, Tone
 from ko_tui.util.escaping import visible
+lazy from ko_tui.render import lexers
 
 Syntax = Literal["match", "actions", "flow", "trace", "openflow", "plain"]
 _CLASSES = {
@@ -21,8 +20,6 @@ LONGEST = 4000  # characters of a line that are coloured
 
 @lru_cache(maxsize=8)
 def _lexer(language: Syntax) -> Any:
-    from ko_tui.render import lexers  # Pygments would delay the first paint.
-
     return getattr(lexers, _CLASSES[language])(stripnl=False, ensurenl=False)
 
 

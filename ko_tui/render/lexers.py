@@ -4,8 +4,6 @@ Registered as entry points, so that any tool that uses Pygments can highlight OV
 language becomes plain text, never an error.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any, ClassVar
 

@@ -3,8 +3,6 @@
 A tone names the role of a text, and the theme gives it a colour. A tone is never the only sign of a meaning.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import chain, repeat
 from typing import Literal

@@ -1,7 +1,5 @@
 """Render the neighbours of an object, its fields beside their effects, and the messages that name it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby, zip_longest
 

@@ -1,10 +1,7 @@
 """The trace of a packet through the nodes' OpenFlow: all its tables, one pass, or one lookup."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, logical_terms
 from ko_tui.ovn.explain.openflow.syntax import describe_match, describe_traced
@@ -16,9 +13,7 @@ from ko_tui.render.lines import BLANK, Line, Tone, points, section, spaced, text
 from ko_tui.render.status.signs import sign
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line, visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
+lazy from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 
 _FIT_TEXTS: dict[str, tuple[str, Tone]] = {
     "same": (N_("The logical trace matches the same flow."), "good"),

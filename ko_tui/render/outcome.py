@@ -1,16 +1,10 @@
 """The symbol and the colour of each outcome of a connection."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.model import StageEffect
+lazy from ko_tui.ovn.explain.model import StageEffect
 
 
 def outcome_sign(outcome: Outcome) -> Piece:

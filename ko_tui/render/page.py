@@ -4,19 +4,14 @@ A renderer is ``render(result, query, page) -> Iterable[Block]``. It has no clus
 a query that streams, it is called with each item in place of the result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.commands.query import TextResult
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.render.lines import Line
+lazy from ko_tui.render.lines import Line
 
 PIPE_TABLE_WIDTH = 160
 PIPE_TEXT_WIDTH = 1000  # another program searches sentences line by line
@@ -43,7 +38,7 @@ class Page(Struct, frozen=True):
 class Unfolded(Struct, frozen=True):
     """Lines that are never folded, such as commands to copy."""
 
-    lines: Sequence[Line]
+    lines: "Sequence[Line]"
 
 
 class Verbatim(Struct, frozen=True):

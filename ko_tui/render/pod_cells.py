@@ -1,7 +1,5 @@
 """Render the cells of pods: the sign of each, its sentence, and their sum for a group."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 

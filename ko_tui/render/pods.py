@@ -1,9 +1,6 @@
 """Render the table of ``ko-tui pods``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -16,9 +13,7 @@ from ko_tui.render.page import Block, Page
 from ko_tui.render.pod_cells import cell_piece, legend
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line, visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.pods.query import EndpointRow, Pods, PodsResult
+lazy from ko_tui.backend.commands.pods.query import EndpointRow, Pods, PodsResult
 
 _GROUP_TITLES = {
     "namespace": N_("NAMESPACE"),

@@ -1,9 +1,7 @@
 """Render the checks of ``diagnose``, ``env-check``, ``tuning check`` and ``why``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 from msgspec.structs import replace
 from rich.cells import cell_len
@@ -18,9 +16,7 @@ from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Page
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.report_result import ReportResult
+lazy from ko_tui.backend.commands.report_result import ReportResult
 
 ALWAYS_SHOWN = ("subnet.addresses",)
 MAX_LISTED = 5  # if more objects have the same result, it is shown only once

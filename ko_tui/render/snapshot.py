@@ -1,7 +1,5 @@
 """Render ``ko-tui snapshot``."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 

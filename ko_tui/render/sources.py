@@ -1,9 +1,6 @@
 """Render which sources can connect to a destination: each source, and all of them grouped by reason."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.advice import own_command
 from ko_tui.ovn.packet import split_port
@@ -12,11 +9,9 @@ from ko_tui.render.lines import BLANK, Line, Piece, with_unknown
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.texts.i18n import join, plural, tr
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.why.sources import PortRow, SourceRow, SourcesResult
-    from ko_tui.backend.model.finding import Finding
-    from ko_tui.backend.paths.connection.summary import ConnectionSummary
+lazy from ko_tui.backend.commands.why.sources import PortRow, SourceRow, SourcesResult
+lazy from ko_tui.backend.model.finding import Finding
+lazy from ko_tui.backend.paths.connection.summary import ConnectionSummary
 
 _MAX_NAMED_SOURCES = 3
 

@@ -1,7 +1,5 @@
 """Render a series of numbers as one line of small bars."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.render.glyphs import glyphs

@@ -1,9 +1,6 @@
 """Render the owners of an address or a name."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.whois.interfaces import Interface, Interfaces
 from ko_tui.backend.commands.whois.query import kinds_to_list
@@ -12,11 +9,9 @@ from ko_tui.render.explain.named_sets import sets_lines
 from ko_tui.render.lines import Line, table_lines, text_lines
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.whois.owners import Owner
-    from ko_tui.backend.commands.whois.query import ContainingSubnet, VpcExit, Whois, WhoisResult
-    from ko_tui.render.page import Page
+lazy from ko_tui.backend.commands.whois.owners import Owner
+lazy from ko_tui.backend.commands.whois.query import ContainingSubnet, VpcExit, Whois, WhoisResult
+lazy from ko_tui.render.page import Page
 
 _NO_OWNER = {
     "free": N_("{text} is not allocated."),

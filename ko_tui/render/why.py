@@ -1,7 +1,5 @@
 """Render ``ko-tui why``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import takewhile
 

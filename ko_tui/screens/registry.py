@@ -1,7 +1,5 @@
 """Every screen by name, imported when it is first opened, and the commands that screens declare."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from pkgutil import resolve_name

@@ -1,7 +1,5 @@
 """Recognise an address whose first digits were taken as the keys of tabs."""
 
-from __future__ import annotations
-
 from textual.app import App
 from textual.events import Key, Paste
 

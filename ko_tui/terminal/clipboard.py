@@ -4,8 +4,6 @@ A terminal does not report whether it accepted a text (OSC 52). tmux ignores tha
 for it, but its own command always works and forwards the text to the terminal (tmux(1), load-buffer -w).
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The terminal driver: it reads input with KeyReader, and writes only the cells that have changed."""
 
-from __future__ import annotations
-
 import os
 import select
 import time

@@ -4,8 +4,6 @@ Textual hands every key to the focused widget at once. Over a slow connection se
 them may open a screen or move the focus. So each key waits here until the one before it has taken effect.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

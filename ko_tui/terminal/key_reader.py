@@ -4,8 +4,6 @@ Textual's own reader stops at a byte that is not UTF-8 or at an invalid code poi
 sequence as keys. This one reads each sequence as a whole (ECMA-48, section 5.4), or not at all.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -3,8 +3,6 @@
 Textual repaints whole widgets, and after a change of the layout the whole screen.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from itertools import compress, count
 from operator import ne

@@ -5,8 +5,6 @@
 where they are used: see ``i18n.py``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import cache
 from pathlib import Path

@@ -5,18 +5,15 @@ Write English where it is used: ``tr("Node {node} not found.", node=name)``. Tra
 stages, are in ``catalog.py``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, lru_cache
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, Self, get_args
+from typing import Any, Literal, Self, get_args
+lazy import gettext
+lazy from gettext import NullTranslations
 
 from ko_tui.texts.interruptions import INTERRUPTIONS, PREFIX
 from ko_tui.util.templates import fill
-
-if TYPE_CHECKING:
-    from gettext import NullTranslations
 
 Language = Literal["en", "zh"]
 LANGUAGES: tuple[Language, ...] = get_args(Language)
@@ -239,8 +236,6 @@ def _look_up(template: str, language: str, context: str) -> str:
 
 @cache
 def _translations(language: str) -> NullTranslations:
-    import gettext  # English does without it
-
     return gettext.translation(DOMAIN, LOCALE_DIRECTORY, [language], fallback=True)
 
 

@@ -5,8 +5,6 @@ Advice to restart, recreate or delete something has one of these placeholders, a
 established that it helps. Otherwise advise the next thing to read.
 """
 
-from __future__ import annotations
-
 PREFIX = "{interrupts_"
 INTERRUPTIONS = {
     # Its Deployment has maxUnavailable: 100%.

@@ -1,7 +1,5 @@
 """An argument parser whose headings are translated."""
 
-from __future__ import annotations
-
 import argparse
 from collections.abc import Collection, Sequence
 from typing import Any

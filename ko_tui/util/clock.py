@@ -3,8 +3,6 @@
 Only the limits of sockets and processes, and what is displayed while a command runs, use ``time`` directly.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 

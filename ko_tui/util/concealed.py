@@ -1,7 +1,5 @@
 """Secrets on a command line. They are replaced before it is parsed, so no message, log or advice can repeat them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Self
 

@@ -1,7 +1,5 @@
 """``crash.log``, the file with the tracebacks of unexpected exceptions."""
 
-from __future__ import annotations
-
 import os
 import traceback
 from pathlib import Path

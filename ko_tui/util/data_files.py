@@ -1,7 +1,5 @@
 """Read the data files of the package, with a cache on disk."""
 
-from __future__ import annotations
-
 import marshal
 import os
 import sys
@@ -9,6 +7,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
+lazy import tomllib
 
 
 def load_toml(path: Path) -> dict[str, Any]:
@@ -17,8 +16,6 @@ def load_toml(path: Path) -> dict[str, Any]:
 
 
 def _parse_toml(path: Path) -> dict[str, Any]:
-    import tomllib  # slow to import, and not needed with a cache
-
     return tomllib.loads(path.read_text(encoding="utf-8"))
 
 

@@ -4,8 +4,6 @@ msgspec 0.22 prepares a struct type at its first use, and the process can crash 
 meanwhile. So every type is prepared here, under one lock.
 """
 
-from __future__ import annotations
-
 import threading
 from typing import Any, TypeForm, overload
 

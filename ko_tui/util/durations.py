@@ -1,7 +1,5 @@
 """Durations in options."""
 
-from __future__ import annotations
-
 import re
 
 from ko_tui.errors import UsageError

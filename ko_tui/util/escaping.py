@@ -1,7 +1,5 @@
 """Make text from a cluster safe for a terminal, by escaping its control characters."""
 
-from __future__ import annotations
-
 import json
 import time
 import unicodedata

@@ -1,7 +1,5 @@
 """Local files: XDG paths, atomic writes, private folders and locks."""
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import json
@@ -14,6 +12,7 @@ from typing import Any
 
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import N_, tr
+lazy from ko_tui.util.yaml_reader import read_yaml
 
 LOCK_SECONDS = 2.0
 
@@ -189,7 +188,5 @@ def writable(path: Path, next_step: str = N_("Free disk space or choose another 
 
 def fill_manifests(path: Path, **values: object) -> list[Any]:
     """Return the documents of a YAML file of the package, with each ``$name`` replaced by its value."""
-    from ko_tui.util.yaml_reader import read_yaml  # yaml is slow to import
-
     text = Template(path.read_text(encoding="utf-8"))
     return read_yaml(text.substitute({name: json.dumps(value) for name, value in values.items()}), path)

@@ -1,7 +1,5 @@
 """The filter behind / and in arguments: a text, or a regular expression after ``~``. A leading ``!`` inverts it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

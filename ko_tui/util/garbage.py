@@ -1,7 +1,5 @@
 """Decide when the garbage collector runs."""
 
-from __future__ import annotations
-
 import gc
 import sys
 import threading

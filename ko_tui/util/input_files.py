@@ -4,8 +4,6 @@ The content decides, not the name. What is unpacked goes to a temporary file wit
 before it is parsed. The names in an archive never become paths on the disk.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import tarfile
@@ -21,6 +19,7 @@ from tempfile import SpooledTemporaryFile
 from typing import IO, Any, BinaryIO, cast
 
 from msgspec import Struct
+lazy from xopen import xopen
 
 from ko_tui.errors import KoError, reason_of
 from ko_tui.texts.i18n import tr
@@ -257,8 +256,6 @@ class _Unpacker:
 
     def _contents(self, file: InputFile) -> Iterator[InputFile] | None:
         """Return the files directly in a packed file; None for any other."""
-        from xopen import xopen  # slow to import, and a snapshot does not need it
-
         file.stream.seek(0)
         stream = xopen(file.stream, "rb", threads=0)
         if stream is not file.stream:

@@ -1,7 +1,5 @@
 """The size limits of inputs, and the errors of reading one. docs/limits.md lists the same values."""
 
-from __future__ import annotations
-
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.texts.i18n import N_, tr
 

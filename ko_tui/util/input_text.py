@@ -1,7 +1,5 @@
 """Turn the bytes of an input into text: UTF-8, or UTF-16 with a byte order mark; without colours and CRLF."""
 
-from __future__ import annotations
-
 import codecs
 from collections.abc import Iterable, Iterator
 from functools import partial
@@ -10,6 +8,7 @@ from pathlib import Path
 from typing import IO
 
 import webencodings
+lazy from wcwidth import strip_sequences
 
 from ko_tui.texts.i18n import tr
 from ko_tui.util.input_limits import LINE_BYTES, SETTINGS_BYTES, check_size
@@ -43,8 +42,6 @@ def without_colours(text: str) -> str:
     """Return a text without the escape sequences of a terminal."""
     if "\x1b" not in text:
         return text
-    from wcwidth import strip_sequences  # slow to import
-
     return strip_sequences(text)
 
 

@@ -1,7 +1,5 @@
 """A cache for large inputs that keep changing. With the input as its key, a cache would hold all its old versions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from functools import lru_cache
 from typing import Any

@@ -1,7 +1,5 @@
 """What a front end needs for a login before the backend is loaded: the kubeconfig files, and who has the terminal."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress

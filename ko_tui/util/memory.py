@@ -1,9 +1,8 @@
 """Keep the C library from holding on to memory that was freed."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import suppress
+lazy import ctypes
 
 _M_MMAP_THRESHOLD = -3
 _M_ARENA_MAX = -8
@@ -26,7 +25,5 @@ def trim_heap() -> None:
 
 def _call_libc(function: str, *arguments: int) -> None:
     if sys.platform == "linux":
-        with suppress(ImportError, OSError, AttributeError):
-            import ctypes  # not every build of Python has it
-
+        with suppress(ImportError, OSError, AttributeError):  # not every build of Python has ctypes
             ctypes.CDLL(None)[function](*arguments)

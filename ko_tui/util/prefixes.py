@@ -1,7 +1,5 @@
 """The start that texts have in common."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 

@@ -1,29 +1,24 @@
 """Regular expressions that are compiled at their first use: a command needs few of those in its modules."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
-
-if TYPE_CHECKING:
-    from re import compile as regex
-else:
-
-    class regex:
-        """A lazy ``re.compile(pattern, flags)``. The ``re`` of a match is the compiled pattern, not this object."""
-
-        def __init__(self, pattern: str | bytes, flags: int = 0) -> None:
-            self._arguments = pattern, flags
-
-        def __getattr__(self, name: str) -> Any:
-            """Return an attribute of the compiled pattern, and cache it."""
-            attribute = getattr(re.compile(*self._arguments), name)
-            setattr(self, name, attribute)
-            return attribute
+from typing import Any, cast
 
 
-__all__ = ["regex"]
+class _Regex:
+    def __init__(self, pattern: Any, flags: int) -> None:
+        self._arguments = pattern, flags
+
+    def __getattr__(self, name: str) -> Any:
+        """Return an attribute of the compiled pattern, and cache it."""
+        attribute = getattr(re.compile(*self._arguments), name)
+        setattr(self, name, attribute)
+        return attribute
+
+
+def regex[S: (str, bytes)](pattern: S, flags: int = 0) -> re.Pattern[S]:
+    """Return a lazy ``re.compile(pattern, flags)``. The ``re`` of a match is the compiled pattern, not this object."""
+    return cast("re.Pattern[S]", _Regex(pattern, flags))
 
 
 def any_of(*patterns: str) -> str:

@@ -1,7 +1,5 @@
 """Let equal immutable values be one object in memory, as ``sys.intern`` does for strings."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping
 from functools import lru_cache
 from sys import intern

@@ -1,7 +1,5 @@
 """The rule for a name as a screen prints it: with an ellipsis, or a host without its domain and common prefix."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
 

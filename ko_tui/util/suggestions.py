@@ -1,16 +1,13 @@
 """Suggest the correct spelling of a mistyped word."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
+lazy from difflib import get_close_matches
 
 from ko_tui.texts.i18n import tr
 
 
 def most_similar(word: str, candidates: Iterable[str], cutoff: float = 0.65) -> str:
     """Return the candidate that is most similar to ``word``; "" if none has the similarity ``cutoff``, from 0 to 1."""
-    from difflib import get_close_matches  # only a mistake needs it
-
     return next(iter(get_close_matches(word, candidates, 1, cutoff)), "")
 
 

@@ -1,7 +1,5 @@
 """Fill in text templates: quote the values that a shell will get, and space the result as Chinese requires."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from shlex import quote

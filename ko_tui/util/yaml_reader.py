@@ -1,7 +1,5 @@
 """The one reader of YAML, with limits on nesting and on the expansion of aliases."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The groups of a card's actions, and which actions a card starts with."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from ko_tui.widgets.menu import Action, ActionGroup

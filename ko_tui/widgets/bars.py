@@ -1,7 +1,5 @@
 """The fixed lines of every screen: tabs, breadcrumbs, the error banner, and the key bar."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

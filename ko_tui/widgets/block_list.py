@@ -1,7 +1,5 @@
 """A list whose items have a block of lines each."""
 
-from __future__ import annotations
-
 from bisect import bisect
 from collections.abc import Callable, Sequence
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """A short list of choices: for a field, for the prompt, or in a dialog."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 

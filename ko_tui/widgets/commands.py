@@ -4,8 +4,6 @@ A widget, screen or the app lists its commands in a class attribute ``commands``
 Textual.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal

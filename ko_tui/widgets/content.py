@@ -1,25 +1,19 @@
 """Lines as content for Textual's Static widget."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from textual.content import Content
 from textual.visual import Visual
 from textual.widgets import Static
+lazy from textual.css.styles import RulesMap
+lazy from textual.strip import Strip
+lazy from textual.style import Style
+lazy from textual.visual import RenderOptions
 
 from ko_tui.render.folding import fold, is_paragraph
 from ko_tui.render.glyphs import adapt_glyphs
 from ko_tui.render.lines import Line, Tone, split_phrases, without_line_breaks
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from textual.css.styles import RulesMap
-    from textual.strip import Strip
-    from textual.style import Style
-    from textual.visual import RenderOptions
-
 
 STYLES: dict[Tone, str] = {
     "": "",

@@ -1,7 +1,5 @@
 """The fields of a form, one on each line."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Self

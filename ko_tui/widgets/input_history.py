@@ -1,7 +1,5 @@
 """The history of traces and commands: one JSON object on each line of a file in the state folder."""
 
-from __future__ import annotations
-
 import json
 import time
 from contextlib import suppress

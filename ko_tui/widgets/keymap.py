@@ -1,7 +1,5 @@
 """Check and convert the keys that the configuration file assigns."""
 
-from __future__ import annotations
-
 import unicodedata
 from collections.abc import Iterator, Mapping
 

@@ -1,7 +1,5 @@
 """Tables for many rows, drawn on demand: columns, sorting, and a filter by expression."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, ClassVar
 

@@ -4,8 +4,6 @@ Scrolling repaints the whole list, which is slow over SSH. So the list scrolls b
 edge, and most keys repaint only two lines.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from math import inf

@@ -1,7 +1,5 @@
 """A table whose rows change while it is shown."""
 
-from __future__ import annotations
-
 import contextlib
 import dataclasses
 from bisect import insort

@@ -1,7 +1,5 @@
 """The menu of a row: its facts, and below them all that can be done with it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Sequence
 from enum import Enum
 from typing import NamedTuple

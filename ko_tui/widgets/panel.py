@@ -1,7 +1,5 @@
 """A part of a screen inside a titled border."""
 
-from __future__ import annotations
-
 from typing import Self
 
 from textual.containers import Vertical

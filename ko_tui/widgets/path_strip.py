@@ -1,9 +1,6 @@
 """The strip above a path."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from textual import events
 from textual.geometry import Size
@@ -11,10 +8,8 @@ from textual.geometry import Size
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.strip import STRIP_ROWS, Box, DrawnStrip, draw_strip, strip_boxes
 from ko_tui.widgets.sized_text import SizedText
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.rows import WholePath
-    from ko_tui.widgets.rail_view import RailView
+lazy from ko_tui.backend.paths.connection.rows import WholePath
+lazy from ko_tui.widgets.rail_view import RailView
 
 STRIP_FROM = 20  # rows of the terminal
 

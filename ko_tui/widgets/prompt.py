@@ -1,12 +1,10 @@
 """The bottom line: a message, or the input after ``/`` or ``:`` with its completions above it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from math import inf
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from rich.cells import cell_len
 from textual.app import ComposeResult
@@ -15,6 +13,7 @@ from textual.containers import Horizontal
 from textual.geometry import Size
 from textual.message import Message
 from textual.reactive import Reactive
+lazy from textual.widgets import Input
 
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line
@@ -22,12 +21,7 @@ from ko_tui.texts.i18n import tr
 from ko_tui.widgets.bars import FoldedBar
 from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem, ChoiceList, matches_title
 from ko_tui.widgets.input_history import HistoryCursor
-
-if TYPE_CHECKING:
-    from textual.widgets import Input
-
-    from ko_tui.widgets.form import LineInput
-
+lazy from ko_tui.widgets.form import LineInput
 
 CANDIDATE_ROWS = 7
 Completer = Callable[[str], Sequence[tuple[str, str]]]  # text -> (the completed text, its description)
@@ -105,8 +99,6 @@ class PromptLine(Horizontal):
     @property
     def field(self) -> LineInput:
         """The input field. It is created on first use, since importing Input would delay the first paint."""
-        from ko_tui.widgets.form import LineInput
-
         if self._field is None:
             self._field = LineInput(id="prompt-input", compact=True, select_on_focus=False, validate_on=())
             self._field.display = False

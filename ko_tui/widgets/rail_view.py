@@ -1,10 +1,8 @@
 """The rail of a trace as a list with a cursor, in which the selected row can open."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from itertools import chain
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from msgspec.structs import replace
 from rich.cells import cell_len
@@ -26,12 +24,10 @@ from ko_tui.render.trace.whole_path import path_line
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView, paint_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.rows import WholePath
-    from ko_tui.ovn.explain.model import ExplainedStage, PathStep
-    from ko_tui.ovn.explain.trace.comparison import StagePair, TraceComparison
-    from ko_tui.util.filters import Filter
+lazy from ko_tui.backend.paths.connection.rows import WholePath
+lazy from ko_tui.ovn.explain.model import ExplainedStage, PathStep
+lazy from ko_tui.ovn.explain.trace.comparison import StagePair, TraceComparison
+lazy from ko_tui.util.filters import Filter
 
 _SIDEWAYS = ("list.left", "list.right")
 _KEYS = tuple(move for move in MOVES if move.id not in _SIDEWAYS)

@@ -1,7 +1,5 @@
 """The three panels of the pipeline browser: tables, the rules of the selected one, and details."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal
 

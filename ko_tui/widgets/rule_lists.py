@@ -1,7 +1,5 @@
 """The two lists of the pipeline browser: the tables of a datapath, and the rules of one."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """A scroll bar that is a thin line."""
 
-from __future__ import annotations
-
 from rich.console import Console, ConsoleOptions, RenderResult
 from rich.segment import Segment, Segments
 from rich.style import Style

@@ -1,7 +1,5 @@
 """Search the lines of a list in short slices of time, so that keys are handled in between."""
 
-from __future__ import annotations
-
 import time
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterator

@@ -4,8 +4,6 @@ Keys that tmux (ctrl+b), screen (ctrl+a), flow control (ctrl+s, ctrl+q) and read
 A rare action gets no key: it is in the menu of a row.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 from ko_tui.texts.i18n import N_

@@ -1,7 +1,5 @@
 """A text beside a list, scrolled by the same keys as the list."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """A text that is made for the size of its widget."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import zip_longest
 

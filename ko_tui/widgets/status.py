@@ -1,7 +1,5 @@
 """The widgets of the Status screen."""
 
-from __future__ import annotations
-
 from rich.segment import Segment
 from textual.strip import Strip
 from textual.widget import Widget

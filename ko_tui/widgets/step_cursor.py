@@ -1,16 +1,11 @@
 """The position within the page of a stage: the selected name, and the first visible row."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.flow_code import SELECTED
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.flow_names import FlowName
+lazy from ko_tui.ovn.explain.flow_names import FlowName
 
 
 class StepCursor:

@@ -1,7 +1,5 @@
 """A list whose rows have several lines each."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from textual.geometry import Region, Size

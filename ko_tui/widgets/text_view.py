@@ -1,7 +1,5 @@
 """A text as a list of lines, coloured or folded on demand."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from textual import events

@@ -19,8 +19,6 @@ These tests in ``tests/integration`` show why each part exists:
 - ``_reset_focus``: test_the_tables_keep_the_focus_if_esc_follows_enter_at_once
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any

@@ -1,9 +1,6 @@
 """A trace as one list in which the selected stage opens; in a wide terminal, with panels beside that list."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from textual.app import ComposeResult
 from textual.geometry import Size
@@ -37,11 +34,9 @@ from ko_tui.widgets.path_strip import PathStrip
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.sized_text import SizedText
 from ko_tui.widgets.step_cursor import StepCursor
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.rows import WholePath
-    from ko_tui.ovn.explain.trace.rail import RailRow
-    from ko_tui.render.trace.rivals import ShownRivals
+lazy from ko_tui.backend.paths.connection.rows import WholePath
+lazy from ko_tui.ovn.explain.trace.rail import RailRow
+lazy from ko_tui.render.trace.rivals import ShownRivals
 
 RIVAL_ROWS = 5  # of a card
 STATE_FROM = 30  # rows from which the packet and the registers have a panel of their own

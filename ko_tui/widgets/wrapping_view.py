@@ -1,7 +1,5 @@
 """A list whose rows take several lines while the screen has lines to spare."""
 
-from __future__ import annotations
-
 from textual.geometry import Size
 from textual.strip import Strip
 

@@ -1,7 +1,5 @@
 """Run kubectl and ko-tui on a named kubeconfig context."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Find out what a cluster has."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.cluster.context import Context

@@ -16,8 +16,6 @@ Security level ``privileged``. Several NodePorts are open during the test.
   The connection with session affinity is left out. Tests replay those in ``tests/fixtures/clusters``.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import shlex

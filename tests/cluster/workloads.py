@@ -1,7 +1,5 @@
 """The pods, Services and policies of the cluster test, in a temporary namespace."""
 
-from __future__ import annotations
-
 import json
 import random
 import subprocess

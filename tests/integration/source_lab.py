@@ -1,7 +1,5 @@
 """What the tests of the live source share: a lab with the API alone, and sources for its users."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from typing import Any

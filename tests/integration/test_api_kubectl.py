@@ -1,7 +1,5 @@
 """The real kubectl accepts the lab's API where ko-tui's client relies on it: pages, rights and exec."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable
 

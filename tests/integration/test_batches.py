@@ -1,7 +1,5 @@
 """Small reads that share an exec: the real script, through the lab's API, with programs that the tests provide."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """A word of the command line imports what it needs, and no more: it is to answer at once."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
@@ -15,6 +13,8 @@ from ko_tui.command_line.global_options import default_args
 
 PROGRAM = """
 import json, sys
+from ko_tui.util.lazy_imports import import_on_first_use
+import_on_first_use()
 from ko_tui.cli.entry import main
 try:
     status = main(sys.argv[1:])

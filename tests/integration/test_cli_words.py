@@ -1,7 +1,5 @@
 """The command line with a closed stream, a closed pipe, or no terminal."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import sys

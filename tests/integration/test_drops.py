@@ -1,7 +1,5 @@
 """The filter for flows that drop, run by a real shell."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

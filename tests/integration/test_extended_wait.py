@@ -1,7 +1,5 @@
 """A command that the user waits for runs past its time limit, until the user stops waiting."""
 
-from __future__ import annotations
-
 from concurrent.futures import Future
 from pathlib import Path
 

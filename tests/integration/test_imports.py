@@ -1,7 +1,5 @@
 """What stays unloaded until it is needed."""
 
-from __future__ import annotations
-
 import pkgutil
 
 import pytest

@@ -1,7 +1,5 @@
 """Each oversized input is refused by a process that has 600 MB of memory and 10 s of CPU time; it needs about 1 s."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import os

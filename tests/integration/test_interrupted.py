@@ -1,7 +1,5 @@
 """Ctrl-C ends a command whenever it is pressed, without a traceback."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Each write is in the audit log before it is sent, and a command that stops says what may have happened."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """kubectl's global options, and its policy for credential plugins, against the lab's API server."""
 
-from __future__ import annotations
-
 import base64
 import json
 import time

@@ -1,7 +1,5 @@
 """``ko_tui.ovn`` as a library: the examples of its documentation run, and it imports little."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

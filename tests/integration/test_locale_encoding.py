@@ -1,7 +1,5 @@
 """Commands read and write the encoding of the locale, although Python 3.15 defaults to UTF-8."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

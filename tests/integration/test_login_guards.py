@@ -3,8 +3,6 @@
 The guards of OIDC are in test_source_oidc.py, and that of a plugin's prompt in e2e/test_login.py.
 """
 
-from __future__ import annotations
-
 import os
 import ssl
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """With an old Python, make uses a newer one, or stops with one line."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """``ko-tui mcp`` as a process, with real clients."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

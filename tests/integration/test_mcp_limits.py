@@ -1,7 +1,5 @@
 """``ko-tui mcp`` limits its calls, and cancels those that take too long."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A check in a new module runs in every command, without an edit elsewhere. Each command is a fresh process."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

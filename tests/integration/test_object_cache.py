@@ -1,7 +1,5 @@
 """One copy of the objects, on the API stand-in: what it requests, and that it answers as the API server does."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from contextvars import Context

@@ -1,7 +1,5 @@
 """ko-tui as one file, which unpacks itself once and notices damage, and the other files of a release."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import subprocess

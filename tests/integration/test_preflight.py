@@ -1,7 +1,5 @@
 """The printed RBAC, applied to an API server that enforces it: what ko-tui reads works under it, the rest does not."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

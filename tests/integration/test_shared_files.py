@@ -1,7 +1,5 @@
 """Several processes write the history and the audit log at the same time, and no line is lost."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

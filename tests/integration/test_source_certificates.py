@@ -1,7 +1,5 @@
 """Certificates that have ended: a cluster's own after a year, and the one in an old kubeconfig."""
 
-from __future__ import annotations
-
 import base64
 
 import pytest

@@ -1,7 +1,5 @@
 """Credentials: tokens, token files, and credential plugins that are real programs here."""
 
-from __future__ import annotations
-
 import json
 import sys
 import threading

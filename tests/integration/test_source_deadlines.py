@@ -1,7 +1,5 @@
 """Every request ends, also if the server never stops sending."""
 
-from __future__ import annotations
-
 import select
 import socket
 from collections.abc import Iterator

@@ -1,8 +1,6 @@
 """Dialling: straight, through an HTTP proxy, through SOCKS 5; deadlines and aborts. The proxies here are small but
 real."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import socket

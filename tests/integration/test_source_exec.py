@@ -1,7 +1,5 @@
 """Exec over WebSocket against the lab's API: bytes, exit codes, every way it can go wrong, and cancelling."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import threading

@@ -1,7 +1,5 @@
 """Malformed addresses and responses of any size: bounded, and a typed error each."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import threading

@@ -1,7 +1,5 @@
 """kubectl refreshes the tokens of the OIDC provider: only once, and only if it can save the new ones."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Iterator

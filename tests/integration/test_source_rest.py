@@ -1,7 +1,5 @@
 """Objects over HTTPS against the lab's API: lists in pages, typed errors, credentials, impersonation, TLS."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os
@@ -41,7 +39,7 @@ from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.support.folders import ROOT
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import until
-from tests.support.proxies import relay_through
+from tests.support.proxies import http_proxy, relay, relay_through, server, socks_proxy
 
 __all__ = ["lab", "module_lab", "source"]
 
@@ -313,8 +311,6 @@ def test_insecure_only_when_told(lab: ApiOnlyLab, recwarn: pytest.WarningsRecord
 
 
 def test_through_a_proxy_all_three_ways(lab: ApiOnlyLab) -> None:
-    from tests.support.proxies import http_proxy, server, socks_proxy
-
     said: list[str] = []
     asked: list[object] = []
     token = {"token": "admin-token-of-the-lab"}
@@ -336,8 +332,6 @@ def test_through_a_proxy_that_speaks_tls(
     lab: ApiOnlyLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """TLS to the proxy, TLS to the server inside it, and megabytes both ways."""
-    from tests.support.proxies import http_proxy, server
-
     certificate, key = lab.server.authority.server()
     (tmp_path / "proxy.pem").write_bytes(certificate + key)
     (tmp_path / "ca.pem").write_bytes(lab.server.authority.certificate)
@@ -379,8 +373,6 @@ def test_through_a_proxy_that_speaks_tls(
 
 def test_a_server_that_hangs_up_amid_the_handshake(lab: ApiOnlyLab) -> None:
     """As one does that starts, or is too busy: asked once more, and never told as a certificate that is bad."""
-    from tests.support.proxies import relay, server
-
     hang_up = [True]
     address = urlsplit(lab.url)
 

@@ -1,15 +1,14 @@
 """Watches against the lab's API: they resume, back off, and say when history is gone."""
 
-from __future__ import annotations
-
 import threading
 import time
 
 import pytest
 
 from ko_tui.backend.access.kube.client import LiveSource
+from ko_tui.backend.access.kube.decoding import object_decoder
 from ko_tui.backend.access.kube.kubeconfig import Impersonation
-from ko_tui.backend.access.kube.watch import Backoff
+from ko_tui.backend.access.kube.watch import Backoff, parse_event
 from ko_tui.backend.access.source import (
     NODES,
     SERVICES,
@@ -203,9 +202,6 @@ def test_impersonation_reaches_the_watch(lab: ApiOnlyLab) -> None:
 
 
 def test_lines_that_are_no_events_do_not_end_in_a_traceback() -> None:
-    from ko_tui.backend.access.kube.decoding import object_decoder
-    from ko_tui.backend.access.kube.watch import parse_event
-
     mark = b'{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":"9","creationTimestamp":null},"spec":null}}'
     assert parse_event(mark, object_decoder(NODES), "w") == WatchEvent("BOOKMARK", None, "9")
     with pytest.raises(ApiUnavailableError):

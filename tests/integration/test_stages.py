@@ -1,7 +1,5 @@
 """``make test-ci`` and ``make test-long`` run all their stages, and then list the failures."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

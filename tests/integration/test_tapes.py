@@ -1,7 +1,5 @@
 """A replay fails when ko-tui or the test does something that was not recorded, and depends on no real time."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """What is made in a cluster for a while: noted before, labelled, always removed, and found when it was not."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

@@ -1,7 +1,5 @@
 """The rules of the test targets: sampling, skips, resuming, the limit on memory, and their lint."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

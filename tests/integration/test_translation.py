@@ -1,7 +1,5 @@
 """What the translations cost at the start."""
 
-from __future__ import annotations
-
 from tests.support.imports import loaded_by
 
 

@@ -1,7 +1,5 @@
 """What a cluster does not tell is unknown: no command calls it healthy, critical or "0", and each ends with 3."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The one-file program runs only a cache that is complete and that no other user can change."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

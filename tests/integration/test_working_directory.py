@@ -1,7 +1,5 @@
 """No process of ko-tui imports from the working directory."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """What real pings and the commands report about a lab."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The real command line against a lab: in this process where its end is awaited, as a process where it is killed."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,10 +1,7 @@
 """A cluster for the tests that only ask it things; those that break things start their own."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import pytest
 
@@ -13,9 +10,7 @@ from ko_tui.backend.commands.rollout import Waiter
 from tests.lab.command_line import CommandLine
 from tests.lab.sessions import opened_session
 from tests.support.lab.cluster import Lab
-
-if TYPE_CHECKING:
-    from tests.support.lab.running import RunningLab
+lazy from tests.support.lab.running import RunningLab
 
 
 @pytest.fixture(scope="session")
@@ -30,8 +25,6 @@ def changed_lab() -> Iterator[RunningLab]:
 
     It ends with its test file: an idle lab uses as much CPU in 40 seconds as the start of a new one.
     """
-    from tests.support.lab.running import RunningLab
-
     with RunningLab() as lab:
         yield lab
 

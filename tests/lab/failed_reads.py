@@ -1,7 +1,5 @@
 """Make each read of a command fail in turn: remove its program from the image, or refuse its file."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager

@@ -1,7 +1,5 @@
 """Sessions on a lab."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import Any
 

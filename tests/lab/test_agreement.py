@@ -1,7 +1,5 @@
 """Faults of nodes and pods that real connections confirm: every command reports the same key, live and saved."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager

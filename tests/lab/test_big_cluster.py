@@ -1,7 +1,5 @@
 """The large cluster of ``make bench``: its proportions, and what ko-tui finds in it."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

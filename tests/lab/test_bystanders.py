@@ -1,7 +1,5 @@
 """A problem that lets a connection pass is not blamed for the fault beside it. ``bystanders.py`` runs many states."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """An open screen traces only the pods that a change affects, and has the results that a new one would."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Set
 from contextlib import closing

@@ -1,7 +1,5 @@
 """``trace`` reads a connection from socket to socket. Each verdict is compared with a real connection."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import NamedTuple

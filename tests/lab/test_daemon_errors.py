@@ -1,7 +1,5 @@
 """Real daemons that fail, and the causes in their logs."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A member's log as the history reads it: its end, and what it costs the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from urllib.parse import parse_qsl

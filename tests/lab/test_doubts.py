@@ -1,7 +1,5 @@
 """Databases that may be stale, on real servers: no command answers yes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Packets that must be dropped are sent for real: each drop has its rule and its object."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 from collections.abc import Iterator

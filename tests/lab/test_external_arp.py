@@ -3,8 +3,6 @@
 Only Kube-OVN's ovn-northd has that flow: select it with OVN_PREFIX. With another, every request is answered.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster

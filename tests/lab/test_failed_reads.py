@@ -1,7 +1,5 @@
 """With a fault present, no missing program and no refused file turns an answer green, or gives it another cause."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A sample of the faults that ``python -m tests.support.faults`` makes, with packets of real clients."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Every command that ko-tui runs of itself runs in the lab's pods as the guard lets it, and changes nothing."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

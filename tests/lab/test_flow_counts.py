@@ -1,7 +1,5 @@
 """Real packets raise the counts of the logical flows that they match."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Real packets followed through the lab, healthy and with faults of users' reports rebuilt."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 import signal

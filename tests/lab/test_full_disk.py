@@ -1,7 +1,5 @@
 """A disk that is full while something is saved: it is said, with the way out, nothing half is left, all goes on."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 The tables were listed by nft 1.1.7, after it loaded the output of Kube-OVN's renderer (commit 098a22cf).
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from itertools import product

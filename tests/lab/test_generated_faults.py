@@ -1,7 +1,5 @@
 """``trace`` agrees with real connections in a few generated states. ``make generated-faults`` runs many."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.support.generated_faults.grades import WRONG

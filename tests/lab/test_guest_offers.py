@@ -1,7 +1,5 @@
 """The offers that ``why`` shows for a guest, judged by BusyBox's DHCP client and by the kernel."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path

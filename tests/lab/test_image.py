@@ -1,7 +1,5 @@
 """Commands in the lab's pods have the rights of Kube-OVN's image, and what they cannot read is not checked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Routes that real ovn-ic learns for a local subnet. Seen with OVN 23.03 and 26.09; see ovn-nb(5), origin."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lab.answers import Answers

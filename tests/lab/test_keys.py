@@ -1,7 +1,5 @@
 """No output and no file has a key of a node."""
 
-from __future__ import annotations
-
 import zipfile
 from collections.abc import Iterator
 from pathlib import Path

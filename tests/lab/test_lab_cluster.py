@@ -1,7 +1,5 @@
 """The lab leaves nothing on the machine, and its tests are skipped where it cannot run."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

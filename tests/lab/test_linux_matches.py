@@ -3,8 +3,6 @@
 Each new match, target or selector in ``ko_tui/ovn/linux`` needs a case in one of the ``test_linux_*.py``.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

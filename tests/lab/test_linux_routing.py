@@ -1,7 +1,5 @@
 """The route that ko-tui finds in random rules and tables is the one that the kernel picks."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from random import Random

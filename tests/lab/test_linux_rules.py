@@ -1,7 +1,5 @@
 """Targets, the order of hooks, marks and routes give the result of a real connection. What is not listed is unread."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

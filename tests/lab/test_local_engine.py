@@ -1,7 +1,5 @@
 """Traces on southbound contents that were fetched once: kept while nothing is written, fetched anew after that."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The API server does not get through to one node: what does not need that node goes on."""
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Callable

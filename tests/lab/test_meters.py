@@ -1,7 +1,5 @@
 """The counters of a QoS rule's meter, from a real switch."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

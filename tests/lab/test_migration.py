@@ -1,7 +1,5 @@
 """Live migration, judged by real packets. Seen with OVN 23.03 and 26.09; see ovn-nb(5), requested-chassis."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import pytest

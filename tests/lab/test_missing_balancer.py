@@ -1,7 +1,5 @@
 """A Service whose load balancer is missing on the sender's switch."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

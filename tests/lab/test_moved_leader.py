@@ -1,7 +1,5 @@
 """The lead of a database moves between the question who leads and the command, or while it runs."""
 
-from __future__ import annotations
-
 import hashlib
 import threading
 from collections.abc import Iterator
@@ -28,6 +26,7 @@ from tests.support.lab.places import until
 from tests.support.lab.running import RunningLab
 from tests.support.moved_clock import MovedClock
 from tests.support.stored_flows import stored_flows
+lazy from tests.support.lab.topology import NODES
 
 pytestmark = pytest.mark.lab
 LINE = "default/client default/server icmp"
@@ -56,8 +55,6 @@ class Moving:
 
     def pod(self, index: int) -> str:
         """The ovn-central pod of a member."""
-        from tests.support.lab.topology import NODES
-
         pods = self.lab.server.store.all(self.lab.server.controllers.pods, "kube-system")[0]
         (found,) = (
             p.name

@@ -1,7 +1,5 @@
 """OpenFlow of a real node: its tables are named by what its own cookies say."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """Which nodes a question queries, and what it says about the others."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """Full conntrack tables and stale MAC bindings, with real packets."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Iterator

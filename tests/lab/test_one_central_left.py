@@ -1,8 +1,6 @@
 """Every pod of ovn-central is down but one, and that one has lost its cluster: Kube-OVN calls it not ready, OVN's own
 tools take no answer from it. What it holds is read all the same; what needs a leader says so."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Faults that real packets show, and what ``why``, ``pods`` and ``status`` make of them."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

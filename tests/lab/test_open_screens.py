@@ -1,7 +1,5 @@
 """What screens do by themselves sends no packet from an underlay pod, and counts no flows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Packets from outside of the cluster, and through the NAT gateway of a VPC: real iptables, real packets."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """How soon a repeated status names a broken node, and what it makes of lost pings."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """What touches a pod, on the lab's objects, and its interface on a real node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The pods screen on an API that changes: pods come and go on the screen, and a lost connection is told and mended."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

@@ -1,7 +1,5 @@
 """What a read-only user sees if the admission policy is from an earlier release, or is deleted."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

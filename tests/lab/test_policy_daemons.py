@@ -4,8 +4,6 @@ database, not in the flows.
 The daemons run here in a directory of their own, without root: ovs-vswitchd with its dummy datapath.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

@@ -1,7 +1,5 @@
 """``trace --probe`` makes real connections, and without it a trace claims only what it has read."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """``trace --probe`` looks up a name in the source pod, and tries the addresses that the pod gets."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from pathlib import Path

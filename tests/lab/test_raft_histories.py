@@ -1,7 +1,5 @@
 """The data that a restore prepares equals ``ovsdb-client dump``, after random histories of real servers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from random import Random

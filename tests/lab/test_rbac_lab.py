@@ -1,8 +1,6 @@
 """Under the printed RBAC, as a member of its group: everything that reads works on the real cluster, and every
 command that was run for it is one that the printed admission policy admits."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Each printed role on the real cluster, by the command line: what it is for works, and nothing beyond it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

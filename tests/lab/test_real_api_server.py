@@ -1,7 +1,5 @@
 """What only a real kube-apiserver shows: its restart, its limits on CEL, and a profile that kubectl applies in part."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import random

@@ -1,7 +1,5 @@
 """Connections that are saved from a live cluster, and replayed after its fault is gone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The default lab is a dual-stack cluster of Kube-OVN 1.16, whose rows ``status`` compares."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lab.sessions import opened_session

@@ -1,7 +1,5 @@
 """``snapshot save --redact`` on a live cluster, with and without a cached copy of its databases."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 from typing import Any

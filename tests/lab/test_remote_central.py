@@ -1,7 +1,5 @@
 """A cluster whose ovn-central runs in another one (installMode dataPlaneOnly and controlPlaneOnly)."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

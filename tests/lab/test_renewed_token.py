@@ -1,7 +1,5 @@
 """A token that expires while something is under way, and is renewed by a credential plugin: nobody notices."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The copy of a live database equals what its leader prints, and stays so by small reads, whatever the members do."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A northbound database that is really broken, restored for real; ko-tui killed in every step; and all of it undone."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """``list``, ``find``, ``get`` and ``show`` on a saved database say what the real tools say of the live one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

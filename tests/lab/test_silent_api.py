@@ -1,7 +1,5 @@
 """An API server that takes the connection and says nothing: a person is told long before the request gives up."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.app import KoTuiApp

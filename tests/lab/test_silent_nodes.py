@@ -3,8 +3,6 @@
 The made nodes borrow the worker's place, so that every command is a real one.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

@@ -1,7 +1,5 @@
 """An ovn-central pod that responds later than the others is slow, not a fault."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """A snapshot of the real cluster: saved through the API, opened, and the same traces as live."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A node lacks the load balancer of a Service. Each outcome is compared with real connections."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

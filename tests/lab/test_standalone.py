@@ -1,7 +1,5 @@
 """One ovn-central with plain databases, as small clusters and tests have it: everything answers without raft."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The control plane's health on a real cluster, well and with real faults."""
 
-from __future__ import annotations
-
 import copy
 import datetime
 import json

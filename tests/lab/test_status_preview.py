@@ -1,7 +1,5 @@
 """What a command shows before its result."""
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -1,7 +1,5 @@
 """``ko-tui status --watch`` goes on when a look fails, and says so."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """An ovs-vswitchd that runs and answers nobody: told as that, not as the signal that ended the tool."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

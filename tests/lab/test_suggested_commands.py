@@ -1,7 +1,5 @@
 """The commands that ko-tui suggests work: those of each example in its state, and all others as far as they parse."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

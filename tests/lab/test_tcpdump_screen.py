@@ -1,7 +1,5 @@
 """The capture screen on real packets: decoded as they come, looked at, traced, kept in a file."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

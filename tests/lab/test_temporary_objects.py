@@ -1,7 +1,5 @@
 """What diagnose makes on a real cluster: pods that really serve, and nothing left."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

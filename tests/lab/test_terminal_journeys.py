@@ -1,7 +1,5 @@
 """A trace of a live cluster by keys alone, in tmux and through SSH."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

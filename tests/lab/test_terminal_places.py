@@ -1,7 +1,5 @@
 """Other places than the trace, on the real cluster: the console, the dashboard, a poor terminal."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

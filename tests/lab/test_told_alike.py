@@ -1,7 +1,5 @@
 """``trace``, ``why`` and ``follow`` tell the same of a packet, and what a real connection does."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager

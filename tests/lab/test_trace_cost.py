@@ -1,7 +1,5 @@
 """What a trace costs the cluster, and that neither its size nor a failed read makes a verdict greener."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

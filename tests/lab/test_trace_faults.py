@@ -1,7 +1,5 @@
 """What can go wrong on the way of a trace: a clear error with the way out, nothing partial shown as whole."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Traces of the real cluster through the real API: the verdict is right, every stage is explained, nothing is lost."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest
@@ -12,6 +10,7 @@ from ko_tui.backend.paths.connection.reply import reply_request
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request, trace_whole_path
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
+from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.ovn_trace import parse
 from tests.lab.sessions import opened_session
@@ -96,8 +95,6 @@ def test_journeys(
 
 
 def test_what_cannot_be_traced_says_why(session: Cluster) -> None:
-    from ko_tui.errors import KoError
-
     for line, word in (
         ("default/pending default/server", "Pending"),
         ("default/client default/pending", "Pending, no address yet"),

@@ -1,7 +1,5 @@
 """The same packet through the OpenFlow of the real switches, held against the logical trace."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """``--raw`` prints what ovn-trace itself prints."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster

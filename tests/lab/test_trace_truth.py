@@ -1,7 +1,5 @@
 """What a trace says is what packets do: each verdict against a real connection on the same way."""
 
-from __future__ import annotations
-
 import shlex
 import signal
 from collections.abc import Mapping

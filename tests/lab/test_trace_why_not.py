@@ -1,7 +1,5 @@
 """Why not, on a live cluster: the object behind each flow is named from the northbound leader's rows."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.guard.modes import READ_ONLY, STRICT, Mode

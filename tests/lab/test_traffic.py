@@ -1,7 +1,5 @@
 """``trace`` and ``why POD`` take the application's own connections as evidence."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager

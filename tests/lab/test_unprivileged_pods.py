@@ -3,8 +3,6 @@
 ``make test-long`` also runs the tests of connections, captures and ``follow`` on those pods.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """``whois`` finds an owner without listing all pods, and gives the answer of the whole index."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.commands.whois.owners import read_index

@@ -1,7 +1,5 @@
 """``why POD`` and ``status`` notice losses that the logical flows do not have."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections import defaultdict

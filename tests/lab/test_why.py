@@ -1,7 +1,5 @@
 """``ko-tui why``: pods whose network stops at one step each, as in Kube-OVN's issues, and the step that is named."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 

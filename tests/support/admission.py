@@ -1,7 +1,5 @@
 """Admission policies, with commands that they allow and refuse."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

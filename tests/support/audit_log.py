@@ -1,7 +1,5 @@
 """Read the audit log of a command line."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

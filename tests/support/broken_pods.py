@@ -1,7 +1,5 @@
 """Ways to leave a pod of the lab without a network."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from functools import partial

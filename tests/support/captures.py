@@ -1,7 +1,5 @@
 """Pods of the lab, and the captures that run on its nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path

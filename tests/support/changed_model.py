@@ -1,7 +1,5 @@
 """The saved model with some rows of its databases changed: one fault at a time."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """A saved cluster whose rows and objects a test removes or alters, also between two questions."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -4,8 +4,6 @@
 with further cases. It only adds: a case may be listed because it has once failed.
 """
 
-from __future__ import annotations
-
 import heapq
 import sys
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Verdicts beside real connections: ``make test-cluster`` records them, and a unit test replays them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

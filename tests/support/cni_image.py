@@ -1,7 +1,5 @@
 """Give a lab another release of kube-ovn-cni."""
 
-from __future__ import annotations
-
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.topology import NAMESPACE
 

@@ -1,7 +1,5 @@
 """The contrast of colours, as WCAG 2 defines it."""
 
-from __future__ import annotations
-
 from textual.color import Color
 
 

@@ -1,7 +1,5 @@
 """Drive the console screen."""
 
-from __future__ import annotations
-
 from ko_tui.config import Settings
 from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import Driven

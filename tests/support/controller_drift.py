@@ -1,7 +1,5 @@
 """Compare objects and rows in the lab with the real controller."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Objects for the lab with the real controller."""
 
-from __future__ import annotations
-
 from tests.support.lab.api.store import Object, at
 from tests.support.lab.kube_ovn.lab import ControllerLab
 

@@ -1,7 +1,5 @@
 """The rows that the real kube-ovn-controller wrote, and the flows that Kube-OVN's patched ovn-northd made of them."""
 
-from __future__ import annotations
-
 import io
 import lzma
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """A source with the Kubernetes objects of a cluster, but with other OVN databases."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from functools import partial

@@ -4,8 +4,6 @@
 Lines that run in other processes are not seen. Those of a shared fixture count for the first test that uses it.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import zlib

@@ -1,7 +1,5 @@
 """Fail every test in which a check crashes, although ko-tui turns the exception into a finding."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -4,8 +4,6 @@ The dependents come from the JSON of the objects, and not from the graph that is
 one whose name is a value in its spec or annotations. One object of each kind is asked about.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Iterator

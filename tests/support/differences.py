@@ -1,7 +1,5 @@
 """Check only the northbound rows of a cluster."""
 
-from __future__ import annotations
-
 from math import inf
 
 from ko_tui.backend.access.cluster.connection import Cluster

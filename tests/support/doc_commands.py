@@ -5,8 +5,6 @@ block the output is checked too, and ``...`` marks omitted lines. A command that
 ``--context``, is only parsed.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

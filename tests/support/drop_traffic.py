@@ -1,7 +1,5 @@
 """Traffic that the lab drops, for each kind of drop."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ The check sits between the runner and its source, so it sees what is really sent
 from the file and run by RE2, as in the API server: evaluating its CEL would take 50 ms for each command.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The ordinary forms in which people save, pack and pass a file."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import io

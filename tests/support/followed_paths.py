@@ -1,7 +1,5 @@
 """Nodes and paths for the tests of ``follow``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Check that a screen fits a small terminal."""
 
-from __future__ import annotations
-
 from rich.cells import cell_len
 
 from ko_tui.screens.frame.base import BaseScreen

@@ -1,7 +1,5 @@
 """Recorded database logs, and their histories."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

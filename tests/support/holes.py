@@ -3,8 +3,6 @@
 Many texts are made and then not used, so the hole is marked, and a test looks for the mark in what is shown.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Find the modules that a statement loads."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

@@ -1,7 +1,5 @@
 """Press Ctrl-C just after the cluster has got a write, and before ko-tui has its response."""
 
-from __future__ import annotations
-
 import json
 import signal
 import threading

@@ -3,8 +3,6 @@
 The ``conftest.py`` of each folder of that target imports them.
 """
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Generator, Iterator
 from contextlib import ExitStack, contextmanager

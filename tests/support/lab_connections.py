@@ -1,7 +1,5 @@
 """One client in the lab, its targets, and changes that break its connections."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any

@@ -3,8 +3,6 @@
 client (172.18.0.1) - eth0 (172.18.0.12) node ovn0 (100.64.0.2) - server (100.64.0.1, and all of 10.16.0.0/16)
 """
 
-from __future__ import annotations
-
 import ctypes
 import select
 import shlex

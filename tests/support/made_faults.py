@@ -1,7 +1,5 @@
 """The bundled cluster with other objects and rows, and the flows that a real ovn-northd writes for them."""
 
-from __future__ import annotations
-
 import contextlib
 import shlex
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """A session on the saved model cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster

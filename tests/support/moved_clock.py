@@ -1,7 +1,5 @@
 """Clocks that a test moves or stops, so that it never waits for an age or an interval."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 

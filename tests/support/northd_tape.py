@@ -1,7 +1,5 @@
 """What the real ovn-northd makes of changed northbound rows, recorded for the tests that start no process."""
 
-from __future__ import annotations
-
 import lzma
 import os
 from hashlib import sha256

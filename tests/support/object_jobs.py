@@ -3,8 +3,6 @@
 The objects, their pods and their addresses come from the JSON of saved clusters, and not from the graph that is tested.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator

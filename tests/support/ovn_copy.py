@@ -1,7 +1,5 @@
 """A copy of a cluster's OVN databases, served by this machine's ovsdb-server and ovn-northd."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

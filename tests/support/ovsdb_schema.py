@@ -1,7 +1,5 @@
 """A small OVSDB schema."""
 
-from __future__ import annotations
-
 SCHEMA = {
     "name": "Toy",
     "version": "1.0.0",

@@ -4,8 +4,6 @@
 which ``make test`` compares the simulator with them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple

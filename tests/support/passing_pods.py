@@ -1,7 +1,5 @@
 """Pods that come and go in a copy of the demo's southbound database, while a simulator follows and traces them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from ipaddress import ip_address

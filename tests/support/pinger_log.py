@@ -1,7 +1,5 @@
 """Lines as kube-ovn-pinger logs them."""
 
-from __future__ import annotations
-
 API_OK = "connect to apiserver success in 9.36ms"
 API_FAILS = "failed to connect to apiserver: dial tcp 10.96.0.1:443: i/o timeout"
 DNS_OK = "resolve dns kubernetes.default to [10.96.0.1] in 27.94ms"

@@ -1,7 +1,5 @@
 """The states of endpoints, in both ways in which they are read."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Drive the pods screen on a live cluster."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """Build decoded policies."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ko_tui.backend.access.objects import KubeObject, Metadata

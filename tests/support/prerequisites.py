@@ -1,7 +1,5 @@
 """Marks that skip a test where something that it needs is missing."""
 
-from __future__ import annotations
-
 import os
 import shutil
 

@@ -1,7 +1,5 @@
 """The registries of problems and of their examples."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from importlib import import_module
 from pkgutil import walk_packages

@@ -4,8 +4,6 @@ The programs run in a network namespace of their own, which has no way out. The 
 bookworm and trixie lie on both sides of Ubuntu 24.04 (1.14 to 1.16), trixie and forky of Ubuntu 26.04 (1.17).
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

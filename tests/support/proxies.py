@@ -1,7 +1,5 @@
 """HTTP and SOCKS proxies on the loopback address."""
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import selectors

@@ -1,7 +1,5 @@
 """A small Raft log."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from typing import Any

@@ -1,7 +1,5 @@
 """Recorded states of Raft clusters."""
 
-from __future__ import annotations
-
 import json
 import lzma
 import re

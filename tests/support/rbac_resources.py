@@ -1,7 +1,5 @@
 """The API resources of roles, admission policies and their bindings."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.source import Resource
 
 RBAC = {

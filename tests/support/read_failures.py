@@ -1,7 +1,5 @@
 """Let the reads of a saved cluster fail, one at a time."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """The objects of a recorded state as a saved cluster, for checks that read no rows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import cache
 from typing import Any, NoReturn, cast

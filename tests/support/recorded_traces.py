@@ -1,7 +1,5 @@
 """Recorded runs of ovn-trace, with their databases."""
 
-from __future__ import annotations
-
 import json
 import tarfile
 from functools import cache

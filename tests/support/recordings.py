@@ -5,8 +5,6 @@
 Reading needs neither OVN nor a child process.
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 import os

@@ -3,8 +3,6 @@
 The search for addresses shares no code with the redaction.
 """
 
-from __future__ import annotations
-
 import gzip
 import io
 import json

@@ -1,7 +1,5 @@
 """Refuse one kind of read in all pods, as an outdated policy, a broken path or an old snapshot does."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Parsed traces against the text that they were made from: nothing of the output may get lost."""
 
-from __future__ import annotations
-
 import re
 
 from ko_tui.ovn.output.ofproto_trace import OfTrace

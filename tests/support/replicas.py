@@ -1,7 +1,5 @@
 """Sessions that copy the databases of the lab."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager

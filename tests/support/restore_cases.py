@@ -1,7 +1,5 @@
 """Restores that fail or are interrupted at a given step."""
 
-from __future__ import annotations
-
 import copy
 import os
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Journals of interrupted restores."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """A pytest plugin for ``--resume FILE``: it lists the tests that have passed, and a later run leaves them out."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Trace a request and its reply."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ Stock OVN ranks a route with the policy src-ip by its prefix length, among all o
 the default route or, for a single address, just above it. Source: Kube-OVN 1.16, dist/images/patches.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

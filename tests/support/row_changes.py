@@ -1,7 +1,5 @@
 """Changes to northbound rows, each a function of the cluster. A ``text`` selects the one row that contains it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -5,8 +5,6 @@ The cases in ``tests/sample.txt`` run too: each has lines of its own (``choose_c
 A case with the marker ``long`` is too large for CI. A file or test that the command line names runs all other cases.
 """
 
-from __future__ import annotations
-
 import ast
 import hashlib
 import os

@@ -1,7 +1,5 @@
 """Saved clusters for tests that need fixed rows. Tests of what a new user sees use the demo instead."""
 
-from __future__ import annotations
-
 import shlex
 from typing import Any
 

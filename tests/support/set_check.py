@@ -1,7 +1,5 @@
 """Send single members of sets of connections through a network, and compare what happens with their endings."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field

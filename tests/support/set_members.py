@@ -1,7 +1,5 @@
 """Choose members of sets of connections: of each ending, of single flows, and at the borders of both."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from random import Random

@@ -5,8 +5,6 @@ Objects, facts and traces are not shared. Neither is a file that a test writes, 
 Tests must not change a shared database: change a copy, such as that of ``Database.changed``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from copy import copy
 from functools import cache, lru_cache

@@ -1,7 +1,5 @@
 """The results of single sources, as ``why DESTINATION PORT`` finds them."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.paths.connection.summary import ConnectionSummary

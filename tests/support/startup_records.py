@@ -1,7 +1,5 @@
 """What the real programs printed when they were started wrongly, by name (tests/fixtures/startup/README.md)."""
 
-from __future__ import annotations
-
 import json
 import lzma
 

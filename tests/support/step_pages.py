@@ -1,7 +1,5 @@
 """The rules that the folds, the strip and the pages of a path must keep, without a running screen."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from itertools import groupby

@@ -1,7 +1,5 @@
 """Find the commands in advice, and run them in the state of a saved cluster."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import os

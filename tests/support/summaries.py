@@ -1,7 +1,5 @@
 """Results as short texts, to be recorded."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

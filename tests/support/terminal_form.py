@@ -1,7 +1,5 @@
 """Fill in the trace form in tmux."""
 
-from __future__ import annotations
-
 from tests.integration.e2e.terminal import Terminal
 
 

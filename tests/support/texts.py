@@ -1,7 +1,5 @@
 """The texts of the package, for tests."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from typing import Any

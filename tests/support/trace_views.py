@@ -1,7 +1,5 @@
 """One trace as the shell prints it, with -v, and as JSON, and the facts in which these differ."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Find the commands in an output that would run on the reader's current context. This shares no code with ko-tui."""
 
-from __future__ import annotations
-
 import re
 
 from ko_tui.command_line.queries import QUERIES

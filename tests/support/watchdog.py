@@ -4,8 +4,6 @@ The limit applies to the worker and to each process that it has started; ``@pyte
 A limit on the address space would not work: oxidd reserves 1.7 GB that it never uses.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import os
 import sys

@@ -1,7 +1,5 @@
 """Text as it is copied from a narrow window."""
 
-from __future__ import annotations
-
 
 def wrapped(text: str, width: int) -> str:
     """Return a text as a window of that width shows it."""

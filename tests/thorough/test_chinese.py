@@ -1,7 +1,5 @@
 """Texts that reach the user in Chinese. A missing translation fails these tests, so ``make test`` leaves them out."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A check that raises gives one unknown finding with its report, and the other checks still answer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NoReturn

@@ -1,7 +1,5 @@
 """What must hold for the demo each time that it is recorded, and what it shows of the real controller."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import re

@@ -1,7 +1,5 @@
 """No value from a cluster starts a line of its own, whichever field has a line break."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """No check raises on values that a schema allows. ``python -m tests.support.odd_values`` tries more states."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

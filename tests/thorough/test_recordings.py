@@ -1,7 +1,5 @@
 """The recordings of the real controller belong to the cases as they are now."""
 
-from __future__ import annotations
-
 from tests.support.recordings import (
     FOLDER,
     RELEASES,

@@ -1,7 +1,5 @@
 """The comparison that ``make record-release`` prints."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Recorded text for the tests of explanations."""
 
-from __future__ import annotations
-
 import json
 import lzma
 from collections.abc import Iterator

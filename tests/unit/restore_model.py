@@ -1,8 +1,6 @@
 """A cluster as a restore sees it, in memory: files of nodes, and ovn-central up or down. It can be made to die before
 or after any single thing that is asked of it, as ko-tui does when it is killed there."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 

@@ -1,7 +1,5 @@
 """A live source whose commands are answered by a function, for tests of what is sent and how often."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

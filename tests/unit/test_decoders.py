@@ -1,7 +1,5 @@
 """Types are prepared for msgspec in one place, which holds a lock."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

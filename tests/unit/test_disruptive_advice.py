@@ -1,7 +1,5 @@
 """Advice to restart, recreate or delete something says what that interrupts."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.texts.i18n import LANGUAGES, Phrase, translate

@@ -1,7 +1,5 @@
 """ko_tui.ovn as another program uses it: the example of docs/integrations.md, its errors, and what it imports."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from zipfile import ZipFile
 

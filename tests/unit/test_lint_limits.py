@@ -1,7 +1,5 @@
 """The limits of ``make lint``: each measure finds its kind, and the list of exceptions can only shrink."""
 
-from __future__ import annotations
-
 import pytest
 
 from lint.limits import shrunk, violations

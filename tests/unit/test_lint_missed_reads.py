@@ -1,7 +1,5 @@
 """The check that keeps failed reads from being ignored."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

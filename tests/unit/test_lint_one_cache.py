@@ -1,7 +1,5 @@
 """The check that keeps the cache in the two lowest layers."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Results have the same order in every language."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Advice loses only the sentences that name the command which has just run."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions

@@ -1,7 +1,5 @@
 """Texts that keep their template: they are the finished English sentence, and can still be translated."""
 
-from __future__ import annotations
-
 import copy
 import json
 import pickle

@@ -1,7 +1,5 @@
 """The start that texts have in common."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

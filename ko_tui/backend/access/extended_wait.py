@@ -1,7 +1,5 @@
 """Let commands in pods run past their time limit while the user waits for them, and can stop waiting."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator

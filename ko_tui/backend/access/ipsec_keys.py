@@ -1,7 +1,5 @@
 """Hide the pre-shared IPsec key of an interface, ``options:psk``, in the output of ovs-vsctl."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Unpack
 

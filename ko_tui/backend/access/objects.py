@@ -4,8 +4,6 @@ One loose struct serves every kind, so that objects with more or fewer fields st
 plain JSON; the classes in ``kinds/`` decode them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 

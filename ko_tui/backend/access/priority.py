@@ -7,8 +7,6 @@ Paused work keeps its locks. That cannot deadlock: if the foreground waits, for 
 is idle, and the paused work gets a turn.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

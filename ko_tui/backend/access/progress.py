@@ -11,8 +11,6 @@ nothing. A step only stores numbers, so it can advance in an inner loop, and fro
 itself needs the caller's context (``contextvars.copy_context``).
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Collection, Iterator

@@ -3,8 +3,6 @@
 Real packets cannot be read again, and their payload is private. So only their results and counts are kept.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 from msgspec import Meta, Struct

@@ -1,7 +1,5 @@
 """Open a live or saved cluster."""
 
-from __future__ import annotations
-
 from copy import copy
 from pathlib import Path
 from typing import cast
@@ -15,6 +13,10 @@ from ko_tui.backend.access.kube.kubeconfig import Impersonation
 from ko_tui.backend.access.kube.overrides import Overrides
 from ko_tui.backend.access.source import Source
 from ko_tui.util.login import LoginTerminal
+lazy from ko_tui.backend.access.cluster.remote_central import RemoteCentralSource
+lazy from ko_tui.backend.access.kube.client import open_live
+lazy from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
+lazy from ko_tui.config import ConfigError, config_path, load
 
 
 def open_session(options: SessionOptions) -> Cluster:
@@ -45,17 +47,10 @@ def read_only_view(cluster: Cluster, namespace: str = "") -> Cluster:
 
 def _open_one(options: SessionOptions) -> Cluster:
     if options.snapshot or options.demo:
-        from ko_tui.backend.access.snapshot.source import (
-            demo_path,
-            open_snapshot,
-        )  # a live cluster does without it
-
         return Cluster(open_snapshot(options.snapshot or demo_path(), *options.more_files), options)
     source = _open_context(options, options.context, options.overrides)
     if central := options.central_context or _configured_central(source.info.label, options.config):
         options = replace(options, central_context=central)
-        from ko_tui.backend.access.cluster.remote_central import RemoteCentralSource  # few clusters need it
-
         source = cast(
             "Source",
             RemoteCentralSource(
@@ -66,8 +61,6 @@ def _open_one(options: SessionOptions) -> Cluster:
 
 
 def _open_context(options: SessionOptions, context: str, overrides: Overrides) -> Source:
-    from ko_tui.backend.access.kube.client import open_live  # a saved cluster does without HTTP and TLS
-
     extra: dict[str, tuple[str, ...]] = {}
     for key, _, value in (pair.partition("=") for pair in options.as_user_extra):
         extra[key] = (*extra.get(key, ()), value)
@@ -87,8 +80,6 @@ def _open_context(options: SessionOptions, context: str, overrides: Overrides) -
 
 def _configured_central(context: str, file: str) -> str:
     """Return the context of ovn-central that a configuration file names for a context; "" for none."""
-    from ko_tui.config import ConfigError, config_path, load  # a saved cluster does without it
-
     path = Path(file) if file else config_path()
     try:
         return load(path).central_contexts.get(context, "") if path.exists() else ""

@@ -3,22 +3,17 @@
 All calls block and are thread-safe. Never make them from the event loop of a screen.
 """
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Any, Literal, Protocol, TypedDict, Unpack
+from typing import Any, Literal, Protocol, TypedDict, Unpack
 
 from msgspec import Struct
 
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import pause
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.objects import KubeObject
-
+lazy from ko_tui.backend.access.objects import KubeObject
 
 JsonObject = dict[str, Any]
 
@@ -67,7 +62,7 @@ class Listing(Struct, frozen=True):
     ``complete`` is False if a page could not be read, and ``reason`` is then the cause. Always show that to the user.
     """
 
-    items: Sequence[KubeObject]
+    items: "Sequence[KubeObject]"
     resource_version: str = ""
     complete: bool = True
     reason: str = ""
@@ -82,7 +77,7 @@ class WatchEvent(Struct, frozen=True):
     """
 
     type: Literal["ADDED", "MODIFIED", "DELETED", "BOOKMARK", "RESYNC", "LOST", "BACK"]
-    object: KubeObject | None
+    object: "KubeObject | None"
     resource_version: str = ""
     error: KoError | None = None
     retry: float = 0.0
@@ -369,7 +364,7 @@ class ListOptions(SelectorOptions, total=False):
     """
 
     cancel: Cancel | None
-    on_page: Callable[[Sequence[KubeObject]], None] | None
+    on_page: "Callable[[Sequence[KubeObject]], None] | None"
     only_pages: bool
 
 

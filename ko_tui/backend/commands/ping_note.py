@@ -1,7 +1,5 @@
 """The note on what is traced if no port was given."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.commands.query import Frontend

@@ -49,15 +49,12 @@ Helpers that several commands share: ``ping_note``, ``model.names.selection`` an
 ``temporary.leftover_notes``.
 """
 
-from __future__ import annotations
-
 import io
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from operator import attrgetter
 from typing import (
-    TYPE_CHECKING,
     Any,
     BinaryIO,
     ClassVar,
@@ -89,9 +86,8 @@ from ko_tui.command_line.queries import QUERIES
 from ko_tui.errors import ConflictingOptionsError, KoError, NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.texts.i18n import ENGLISH, N_, Phrase, for_shell, tr
 from ko_tui.util.input_text import text_lines
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.model.doubts import doubts
 
 
 def argument(help: str, *, metavar: str = "", usage: str = "") -> Parameter:
@@ -464,8 +460,6 @@ def _is_argument(mark: object) -> bool:
 
 def _with_doubts[R: Result](result: R, cluster: Cluster, frontend: Frontend) -> R:
     """Return a result that is not a yes if the databases may be stale. Doubts that it lacks are shown as notes."""
-    from ko_tui.backend.model.doubts import doubts  # a refused command ends without the model
-
     findings = doubts(cluster)
     if not findings:
         return result

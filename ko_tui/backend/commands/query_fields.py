@@ -1,7 +1,5 @@
 """The fields of a query as parameters: the one description that parsers, completion and schemas are made from."""
 
-from __future__ import annotations
-
 from functools import cache
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin

@@ -1,7 +1,5 @@
 """The result of the queries that run a list of checks: ``diagnose``, ``env-check``, ``tuning`` and ``why``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.commands.query import Result

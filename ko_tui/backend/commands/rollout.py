@@ -1,7 +1,5 @@
 """The rollout state of a workload, and how to wait for it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from functools import partial

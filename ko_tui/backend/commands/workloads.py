@@ -1,7 +1,5 @@
 """Choose one pod where a command is given a workload, as ``kubectl logs deploy/api`` does."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

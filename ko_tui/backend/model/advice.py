@@ -1,7 +1,5 @@
 """Name commands in advice, and remove from it what the user has just run."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Collection, Iterable

@@ -1,7 +1,5 @@
 """The age of a timestamp as a fact, so that a check is repeated when enough time has passed."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.objects import HasMetadata, KubeObject
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since, unix_time

@@ -1,7 +1,5 @@
 """The nodes and pods in which a model may run commands."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Find the cause of each problem among those of its objects, and of all that these depend on."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Find the objects and rows that changed between two comparisons."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping, Sequence
 from itertools import compress, count, filterfalse
 from operator import is_not

@@ -1,7 +1,5 @@
 """Run the checks of subjects. Every command gets its problems from here."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Turn the unexpected exception of a check into one finding, so that the other checks still run."""
 
-from __future__ import annotations
-
 import threading
 import traceback
 from collections.abc import Callable, Iterable, Iterator

@@ -1,7 +1,5 @@
 """The model that the caller works on."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager

@@ -4,8 +4,6 @@ Every object also depends on the components of Kube-OVN as a whole. The daemons 
 node. An object that cannot be read has no edges.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.access.cluster.components import OVS

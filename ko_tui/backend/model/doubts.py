@@ -1,7 +1,5 @@
 """Why the rows that were read from OVN may not be current. No answer that rests on them is a yes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Test whether the cluster enforces the allow lists, with a harmless command that no profile admits."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Declare what a model reads from a cluster, and what it derives from that."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import wraps
 

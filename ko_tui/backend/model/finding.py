@@ -1,7 +1,5 @@
 """Findings: the one type for everything that a check, a rule or a trace finds."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The output forms of problems: for the cluster, for one pod, and for one packet."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import ClassVar

@@ -3,8 +3,6 @@
 The namespaces of a Subnet, Vpc or IPPool and the nodes that a ProviderNetwork excludes are not references.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import chain

@@ -1,7 +1,5 @@
 """One state of a cluster, read on demand. Each read is recorded, so that a change repeats only its readers."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext, suppress

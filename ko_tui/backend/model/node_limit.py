@@ -1,7 +1,5 @@
 """Limit the nodes that one question queries, so that its cost does not grow with the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 

@@ -4,8 +4,6 @@ Each subclass groups the checks that read the same things, and so have the same 
 subject of several types; ``network/objects/subject.py`` has the general ones.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """The five outcomes of a connection, which all commands share."""
 
-from __future__ import annotations
-
 from enum import StrEnum
 from functools import cached_property
 

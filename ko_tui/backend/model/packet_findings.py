@@ -1,7 +1,5 @@
 """Findings about a traced packet."""
 
-from __future__ import annotations
-
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import Phrase

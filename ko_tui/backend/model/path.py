@@ -1,7 +1,5 @@
 """The path of one packet, as far as it decides which problems affect that packet."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Record what each computation has read, and find those that a change affects."""
 
-from __future__ import annotations
-
 from array import array
 from collections.abc import Collection, Hashable, Iterator
 

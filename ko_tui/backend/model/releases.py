@@ -1,7 +1,5 @@
 """The releases of Kube-OVN whose rows are known."""
 
-from __future__ import annotations
-
 RECORDED_VERSIONS = ((1, 17, 6), (1, 16, 24), (1, 16, 2), (1, 15, 24), (1, 14, 20))
 """The versions that the writers are tested against, newest first. Any other patch release can write other rows."""
 RECORDED_RELEASES = tuple(dict.fromkeys(version[:2] for version in RECORDED_VERSIONS))

@@ -1,7 +1,5 @@
 """Steps that weigh the problems of a reading together, with evidence that a single check does not have."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec import Struct

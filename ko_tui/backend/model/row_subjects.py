@@ -3,8 +3,6 @@
 Their checks need a copy of that database, so no other subject depends on them.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence

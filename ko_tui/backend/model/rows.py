@@ -1,7 +1,5 @@
 """Rows of OVN, mostly from small queries that need no copy of a database. The facts raise UnreadError."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.connection import ROWS_AGE, Cluster

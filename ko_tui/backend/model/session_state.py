@@ -1,7 +1,5 @@
 """What a session carries from one question to the next, such as the last result that an update starts from."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable
 from functools import partial
 from math import inf

@@ -4,8 +4,6 @@ The sources are read at different moments, and a daemon needs time to bring one 
 counts only if it is still there after that time, and after both were read again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from math import inf
 from typing import NamedTuple, Protocol

@@ -3,8 +3,6 @@
 The arguments must be hashable. Errors keep their type, and are not kept. A check reads these through a ``fact``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from functools import partial, wraps
 from math import inf

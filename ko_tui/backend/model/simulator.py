@@ -1,7 +1,5 @@
 """The simulator of a cluster. Its copy of the southbound database is fetched once, and then kept current."""
 
-from __future__ import annotations
-
 import math
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Read facts before the checks need them."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence

@@ -1,7 +1,5 @@
 """Find the subjects of a question. No command has a list of subject types."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from typing import Self
 

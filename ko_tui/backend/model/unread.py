@@ -1,7 +1,5 @@
 """The error for a fact that the model does not have."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 

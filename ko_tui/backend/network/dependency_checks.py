@@ -1,7 +1,5 @@
 """Check objects and all that they depend on, for ``why`` and ``trace``."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """The problem that a northbound row does not match the objects."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence
 from typing import ClassVar, Literal, Self
 

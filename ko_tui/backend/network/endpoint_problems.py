@@ -1,7 +1,5 @@
 """Look up the problems of an endpoint, and of the objects that it depends on."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 

@@ -3,8 +3,6 @@
 ovn-northd copies a match into its flows unchecked, and each ovn-controller then leaves these flows out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.model.facts.static_routes import POD_GATEWAY_PRIORITY

@@ -1,7 +1,5 @@
 """The objects that one object depends on, and those that depend on it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec import Struct

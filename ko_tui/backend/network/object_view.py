@@ -1,7 +1,5 @@
 """The facts about one object: what was set, what came of it, and what the components have reported."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

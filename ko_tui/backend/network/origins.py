@@ -3,8 +3,6 @@
 The writer of an object runs again without each field of its spec. The row comes from those that it cannot do without.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial

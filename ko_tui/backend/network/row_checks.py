@@ -1,7 +1,5 @@
 """Choose the northbound rows that can affect some pods or objects, and check them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

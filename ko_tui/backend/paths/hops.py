@@ -1,7 +1,5 @@
 """A hop is one decision about a packet: by a logical table, a port, a route, a firewall, the wire or a socket."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import TypedDict, Unpack
 

@@ -1,7 +1,5 @@
 """Run one call of an MCP tool."""
 
-from __future__ import annotations
-
 import tempfile
 from collections.abc import Mapping
 from pathlib import Path

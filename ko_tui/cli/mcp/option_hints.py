@@ -1,7 +1,5 @@
 """Adapt hints at command-line options to an MCP tool, which has parameters instead."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,6 @@
 """``ko-tui mcp``: the read-only queries as tools for assistants, by the Model Context Protocol."""
 
-from __future__ import annotations
-
+from importlib.util import find_spec
 from typing import ClassVar
 
 from ko_tui.backend.access.cluster.options import SessionOptions
@@ -9,6 +8,7 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import ENGLISH, set_language, tr
+lazy from ko_tui.cli.mcp.server import serve
 
 
 class ServeMcp(Query[Result], frozen=True):
@@ -26,12 +26,8 @@ class ServeMcp(Query[Result], frozen=True):
         return False  # each call opens its own
 
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> Result:
-        try:
-            from ko_tui.cli.mcp.server import serve  # needs an optional package
-        except ImportError as error:
-            raise UsageError(
-                tr("The Python package mcp is not installed."), tr("pip install 'ko-tui[mcp]'")
-            ) from error
+        if not find_spec("mcp"):
+            raise UsageError(tr("The Python package mcp is not installed."), tr("pip install 'ko-tui[mcp]'"))
         set_language(ENGLISH)
         serve(options)
         return Result(ok=True)

@@ -1,7 +1,5 @@
 """The JSON Schema of a query's result. It has only the top-level keys, since an assistant reads all of it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from types import NoneType, UnionType
 from typing import Any, Literal, Union, get_args, get_origin, get_type_hints

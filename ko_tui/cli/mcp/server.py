@@ -1,7 +1,5 @@
 """The MCP server: its protocol, and the limits on calls."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Mapping

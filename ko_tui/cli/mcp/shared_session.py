@@ -1,7 +1,5 @@
 """The session that all calls of one MCP server share."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

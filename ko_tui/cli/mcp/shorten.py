@@ -1,7 +1,5 @@
 """Shorten an answer to a number of characters, and remove what an assistant must not see."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The MCP tools: queries with the parameters that ``QUERIES`` offers of them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple

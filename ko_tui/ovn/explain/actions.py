@@ -4,8 +4,6 @@
 and rewrite the destination*. An unknown action is shown as it is, and marked as not recognized.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 

@@ -3,8 +3,6 @@
 The keys are OVN's own names. Text from a cluster is safe to look up: an unknown name returns None.
 """
 
-from __future__ import annotations
-
 from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any, Literal

@@ -1,7 +1,5 @@
 """Look up what a text shows in ``data/clues.toml``: the cause of an error, its topic, or a fact of one line."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import cache

@@ -1,7 +1,5 @@
 """The tables and registers that implement a concept of OVN (``data/concepts.toml``)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from fnmatch import fnmatchcase
 

@@ -5,8 +5,6 @@ the egress pipeline of a datapath, and so are the flags unless a tunnel is betwe
 patch port. Stages are given by their index in a trace.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 

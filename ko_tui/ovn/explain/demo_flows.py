@@ -1,7 +1,5 @@
 """The logical flows of the demo, for explanations without a cluster."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from typing import Any
@@ -14,6 +12,8 @@ from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.util.data_files import load_cached
+lazy from ko_tui.ovn.explain.stored_flows import stored_flows
+lazy from ko_tui.ovn.ovsdb.file import load_database
 
 
 @cache
@@ -25,7 +25,4 @@ def demo_survey() -> FlowSurvey:
 
 
 def _read_flows(path: Path) -> dict[str, Any]:
-    from ko_tui.ovn.explain.stored_flows import stored_flows  # slow to import, and not needed with a cache
-    from ko_tui.ovn.ovsdb.file import load_database
-
     return {"flows": [astuple(flow) for flow in stored_flows(load_database(path), "")]}

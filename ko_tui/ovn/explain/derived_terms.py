@@ -1,7 +1,5 @@
 """Add to the meaning of a table or register what the flows show about it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from msgspec import Struct

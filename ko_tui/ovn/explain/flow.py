@@ -1,7 +1,5 @@
 """Explain logical flows by themselves, without a packet."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

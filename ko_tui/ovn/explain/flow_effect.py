@@ -4,8 +4,6 @@ The flow is treated as a stage, and ``effect.py`` words it. This module only add
 whether it is dropped, its new addresses, and the results of lookups.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.ovn.explain.actions import parsed_actions

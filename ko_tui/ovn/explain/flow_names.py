@@ -1,7 +1,5 @@
 """Find the names in a match or in actions: sets, port groups, ports, registers, fields and actions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import lru_cache
 from typing import Literal, NamedTuple

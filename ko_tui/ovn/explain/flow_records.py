@@ -1,7 +1,5 @@
 """Read logical flows from ``ovn-sbctl lflow-list``, or from ``ovn-sbctl list Logical_Flow`` as text or JSON."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """What the flows of a whole cluster show about its tables and registers."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """The values that a flow puts into a packet, such as the MAC address of an ARP reply."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from ipaddress import IPv4Address
 

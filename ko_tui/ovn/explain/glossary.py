@@ -1,7 +1,5 @@
 """Look up a term of OVN by its name: a table, register, field, action or concept."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache
 from typing import ClassVar, Literal

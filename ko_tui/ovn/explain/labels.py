@@ -1,7 +1,5 @@
 """The Kubernetes names of logical ports and addresses, in the form that ``ko-tui trace`` accepts."""
 
-from __future__ import annotations
-
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.wording import in_parentheses
 from ko_tui.ovn.object_ref import ObjectRef

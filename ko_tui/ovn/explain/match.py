@@ -4,8 +4,6 @@
 10.96.0.10:53 (UDP)*. A longer match becomes a list that is nested like the expression.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Self
 

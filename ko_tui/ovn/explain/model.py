@@ -3,8 +3,6 @@
 Every text is plain, without markup, and may contain names from the cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from enum import IntEnum
 from typing import ClassVar, Literal

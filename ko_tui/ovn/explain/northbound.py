@@ -1,7 +1,5 @@
 """Northbound rows, with the indexes that explanations need."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Look up the tables that have a number: one in each pipeline, and one in OpenFlow."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ko_tui.ovn.explain.glossary import Term, look_up

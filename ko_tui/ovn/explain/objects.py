@@ -3,8 +3,6 @@
 Source: how Kube-OVN names logical switch ports, port groups, address sets, ACLs and load balancers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
 
 from msgspec import Struct, field

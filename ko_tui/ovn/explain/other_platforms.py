@@ -3,8 +3,6 @@
 Sources: neutron/common/ovn/constants.py, and the ACL documentation of OVN-Kubernetes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ko_tui.ovn.object_ref import ObjectRef

@@ -1,7 +1,5 @@
 """The tables of a pipeline in order, with what each does."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct

@@ -3,8 +3,6 @@
 A purpose is a key of ``texts/ovn/purposes.toml``. The priorities are in ``data/purposes.toml``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ko_tui.ovn.explain.catalogue import read_data, section_text

@@ -1,7 +1,5 @@
 """What a register holds in other OVN releases, and where a value has moved."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.ovn.explain.catalogue import meaning_of

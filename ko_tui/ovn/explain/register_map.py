@@ -3,8 +3,6 @@
 A register lives for one pipeline, so the map has an entry for each pipeline that uses it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The meaning of a register, by OVN release, kind of datapath and stage (``data/registers.toml``)."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from functools import cache, lru_cache

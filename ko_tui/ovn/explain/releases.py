@@ -1,7 +1,5 @@
 """The logical tables of each OVN release (``data/tables.toml``)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import cache
 from typing import Literal

@@ -4,8 +4,6 @@ The owner of a row is the object that it comes and goes with, such as the Subnet
 Subnet or Vpc whose switch or router contains it. Source: the rows that kube-ovn-controller 1.14 to 1.17 writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from ko_tui.ovn.addresses import is_subnet

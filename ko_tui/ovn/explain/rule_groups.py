@@ -1,7 +1,5 @@
 """Group the rules of a table that differ only by their ports and addresses. Works for logical flows and OpenFlow."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ ovn-northd writes two flows for each ACL, one for new and one for established co
 once for IPv4 and once for IPv6.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Recognize the names of address sets and port groups."""
 
-from __future__ import annotations
-
 from ko_tui.util.regex import regex
 
 _REFERENCE = regex(r"[$@][A-Za-z_.][A-Za-z\d_.]*")

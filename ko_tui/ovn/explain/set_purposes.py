@@ -3,8 +3,6 @@
 Source: the names that ovn-northd and kube-ovn-controller give to them.
 """
 
-from __future__ import annotations
-
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.objects import POLICY_KINDS
 from ko_tui.ovn.object_ref import ObjectRef

@@ -1,7 +1,5 @@
 """The logical flows of a southbound database, each once, and not once for each of its datapaths."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Choose the flow that shows best what a table does."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

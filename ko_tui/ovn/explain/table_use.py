@@ -3,8 +3,6 @@
 The flows are scanned as text and not parsed, since a table can have one for each pod.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import batched
 from typing import ClassVar

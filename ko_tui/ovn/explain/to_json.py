@@ -1,7 +1,5 @@
 """An explained trace or flow as plain values. docs/json_fields.toml describes them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ko_tui.ovn.explain.model import (

@@ -1,7 +1,5 @@
 """Describe the traffic that the match of an ACL selects, in words."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from ko_tui.ovn.language.match import Expression, Or, terms

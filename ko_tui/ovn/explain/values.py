@@ -1,7 +1,5 @@
 """Describe the values of fields and registers: ``17`` as UDP, a number as an IP address, bits as flags."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import cache

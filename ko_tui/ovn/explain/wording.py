@@ -1,7 +1,5 @@
 """Punctuation for the texts of explanations, in the current language."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from ko_tui.texts.catalog import text_for

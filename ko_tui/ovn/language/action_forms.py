@@ -1,7 +1,5 @@
 """The syntax of each action in each OVN release, from ``actions.toml``."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Parse OVN's action language into the tree of ``actions``. Source: ovn-sb(5)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import cast
 

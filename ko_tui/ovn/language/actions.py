@@ -3,8 +3,6 @@
 ``action_parser.parse`` builds the tree, and ``to_text`` prints it as OVN does. Nodes are immutable and comparable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any, Literal
 

@@ -1,7 +1,5 @@
 """The values of action arguments, and a parser for each type of value. Source: ovn-sb(5)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Sequence
 from functools import partial
 from typing import Any, cast

@@ -5,8 +5,6 @@ Input is text; offsets are characters from its start. Nothing here raises for ba
 ``ERROR`` carries the message, and the parser that reaches it reports it.
 """
 
-from __future__ import annotations
-
 import re
 import socket
 from enum import StrEnum

@@ -9,8 +9,6 @@ removed, and a comparison has its field on the left.
 The nodes are msgspec structs, which are ten times faster to create than frozen dataclasses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Literal
 

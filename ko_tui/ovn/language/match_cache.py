@@ -1,7 +1,5 @@
 """Caches of what is derived from the text of a match. An entry ends with the flow that has the match."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import wraps
 from typing import Any

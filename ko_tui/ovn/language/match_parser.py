@@ -3,8 +3,6 @@
 Sources: ovn-sb(5), Logical_Flow match, and what OVN accepts and refuses (see tests/lab/differential/language).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, cast
 

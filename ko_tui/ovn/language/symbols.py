@@ -3,8 +3,6 @@
 ``fields.toml`` declares every name once, with where a packet has it and how its values are shown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The grammar that matches and actions share: fields and constants."""
 
-from __future__ import annotations
-
 from typing import NoReturn, cast
 
 from ko_tui.ovn.language import lexer

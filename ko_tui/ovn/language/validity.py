@@ -1,7 +1,5 @@
 """Decide whether OVN ignores a rule because of its match, cheaply enough for all rules of a cluster."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from ko_tui.ovn.language.match_parser import ExpressionError, parse

@@ -3,8 +3,6 @@
 No listing shows the order of chains with the same priority. A result that depends on it has a doubt.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import groupby

@@ -1,7 +1,5 @@
 """The sets that rules of iptables refer to. Only the listed types and options are evaluated. Source: ipset(8)."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 

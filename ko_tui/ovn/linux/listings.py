@@ -1,7 +1,5 @@
 """Parse the neighbours, sockets, device settings, IPsec policies and virtual servers of a kernel."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import NamedTuple
 

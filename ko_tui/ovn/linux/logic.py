@@ -1,7 +1,5 @@
 """Logic with three values. None stands for unknown."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 

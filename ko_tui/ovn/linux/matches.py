@@ -1,7 +1,5 @@
 """The matches of iptables that are evaluated. Any other is unknown. Sources: iptables(8), iptables-extensions(8)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from ipaddress import ip_address

@@ -1,7 +1,5 @@
 """The tables of iptables, as iptables-save(8) prints them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.errors import ClusterError

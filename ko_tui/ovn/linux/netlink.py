@@ -4,8 +4,6 @@ iptables-nft-save leaves out or misprints conditions that only nft writes, witho
 only if each field that the rules of a table load and compare is one that iptables itself uses.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The expressions of nftables that are evaluated. Any other is unknown. Source: libnftables-json(5)."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import reduce

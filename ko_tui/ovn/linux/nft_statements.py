@@ -1,7 +1,5 @@
 """The statements of nftables that are evaluated. Any other is unknown. Source: libnftables-json(5)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Write the JSON of nftables much as nft(8) prints it. What has no template is shown with its keys."""
 
-from __future__ import annotations
-
 from string import Formatter
 from typing import Any
 

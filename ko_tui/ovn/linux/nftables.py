@@ -1,7 +1,5 @@
 """A table of nftables, as ``nft -j list table`` prints it. Source: libnftables-json(5)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Any

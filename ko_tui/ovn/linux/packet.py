@@ -1,7 +1,5 @@
 """A packet inside a Linux network stack."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal, NamedTuple
 

@@ -3,8 +3,6 @@
 Only the listed selectors and attributes are evaluated. A route that depends on any other is unknown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import pairwise, zip_longest
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The one form of the rules of iptables and nftables."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple, Protocol
 

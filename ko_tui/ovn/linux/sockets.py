@@ -1,7 +1,5 @@
 """Parse the TCP and UDP sockets that ``ss -HOatuoni`` prints (ss(8), iproute2 5.1 or later)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

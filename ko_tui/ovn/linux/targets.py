@@ -1,7 +1,5 @@
 """The targets of iptables that are evaluated. Any other is unknown. Source: iptables-extensions(8)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 

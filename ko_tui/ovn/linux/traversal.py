@@ -1,7 +1,5 @@
 """Pass a packet through a base chain. Where a condition is random or unknown, both ways are followed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """``cluster/status`` of an OVSDB server in a raft cluster (ovsdb-server(1); ovsdb/raft.c prints it)."""
 
-from __future__ import annotations
-
 import re
 from typing import Literal
 

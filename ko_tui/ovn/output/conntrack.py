@@ -1,7 +1,5 @@
 """Connections, as dpctl/dump-conntrack and conntrack(8) print them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Why a daemon did not respond, from the error output of its control tool."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from ko_tui.texts.catalog import has_text, text_for

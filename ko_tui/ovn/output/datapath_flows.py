@@ -3,8 +3,6 @@
 A datapath flow is created from OpenFlow when a packet first needs it, so it shows real traffic of the last seconds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec import Struct

@@ -3,8 +3,6 @@
 Source: ovn-northd(8) for the stages that drop; northd.c of OVN 22.03 to 26.09 for the matches.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 

@@ -1,7 +1,5 @@
 """Parse the flows that ``ovs-ofctl dump-flows``, ``bridge/dump-flows`` and ``ofproto/detrace`` print."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec import Struct

@@ -4,8 +4,6 @@ Sources: ip-link(8), tc(8), conntrack(8), lnstat(8), ovs-dpctl(8), and recorded 
 raise, and skip the lines of other outputs.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Parse the events of ``kubectl describe``, ``get events`` and ``events``."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from ko_tui.util.regex import regex

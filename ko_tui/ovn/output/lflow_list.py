@@ -3,8 +3,6 @@
 A large cluster has a million of them. They are kept as lines by table, and a flow is parsed when it is needed.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 

@@ -4,8 +4,6 @@ Sources: ovn-nbctl(8), ovn-sbctl(8), ovs-vsctl(8), and recorded output of OVN 22
 an unknown line is skipped.
 """
 
-from __future__ import annotations
-
 import re
 
 from msgspec import Struct

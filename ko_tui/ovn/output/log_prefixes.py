@@ -1,7 +1,5 @@
 """Read the log lines of Go programs that have no complete klog prefix: those of log, logrus, zap and Multus."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ko_tui.util.regex import any_of, regex

@@ -4,8 +4,6 @@ A mirror of type lport is an action of a logical flow (OVN 25.09, lib/actions.c)
 Kube-OVN's mirror0, are mirrors of Open vSwitch: they have datapath actions, but no OpenFlow action.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.ovn.output.datapath_flows import NO_PORT

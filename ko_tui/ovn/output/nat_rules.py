@@ -1,7 +1,5 @@
 """NAT and firewall rules, as iptables-save(8) and nft(8) print them."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence

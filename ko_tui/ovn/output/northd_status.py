@@ -1,7 +1,5 @@
 """The status of ovn-northd (ovn-northd(8))."""
 
-from __future__ import annotations
-
 import re
 from typing import Literal
 

@@ -3,8 +3,6 @@
 Open vSwitch indents the actions of a lookup, and a lookup from which the packet returns.
 """
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from ko_tui.util.regex import regex

@@ -3,8 +3,6 @@
 Only the datapath actions decide. A "drop" in a nested lookup, or after an output to a tunnel, does not drop the packet.
 """
 
-from __future__ import annotations
-
 import re
 from enum import StrEnum
 from itertools import chain, pairwise

@@ -1,7 +1,5 @@
 """Follow the branches of a parsed trace, and decide how each one ends."""
 
-from __future__ import annotations
-
 from msgspec import Struct, field
 from msgspec.structs import replace
 

@@ -5,8 +5,6 @@ The forms of OVN 22.03 to 26.03: blocks with a header underlined by dashes, tabl
 together with a trace: the shell's own lines, and the ofproto/trace that ``kubectl ko trace`` prints after it.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Mapping

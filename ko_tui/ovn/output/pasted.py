@@ -3,8 +3,6 @@
 Copying adds colours, margins, line numbers and spaces, and wraps long lines.
 """
 
-from __future__ import annotations
-
 import html
 import json
 import re

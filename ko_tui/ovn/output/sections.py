@@ -3,8 +3,6 @@
 ``kubectl ko trace`` prints an ovn-trace and then an ofproto/trace, and people paste several commands at once.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

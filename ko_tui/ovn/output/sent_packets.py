@@ -1,7 +1,5 @@
 """The packets that a pass through Open vSwitch sends, read from its datapath actions."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -3,8 +3,6 @@
 Both the parser of ovn-trace's output and the simulator make this model. It does not have the path of a mirror's copy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 from typing import Literal

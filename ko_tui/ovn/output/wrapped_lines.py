@@ -1,7 +1,5 @@
 """Join the lines of a tool's output that a window or an editor has wrapped."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable, Sequence
 from functools import lru_cache

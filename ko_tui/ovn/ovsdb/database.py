@@ -4,8 +4,6 @@ A row is kept as the bytes that were read and is decoded on access, so a large s
 memory than its file. "File notation" is the JSON of RFC 7047, section 5.1. Sources: ovsdb(5), ovsdb/file.c.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence

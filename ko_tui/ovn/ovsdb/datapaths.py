@@ -1,7 +1,5 @@
 """Find the datapaths of a logical flow, which refers to one datapath or to a group."""
 
-from __future__ import annotations
-
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.ovsdb.rows import many
 

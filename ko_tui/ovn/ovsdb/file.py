@@ -4,8 +4,6 @@ A clustered file is read as its server would serve it after winning an election:
 replaced, and with those after the last ``commit_index``. The file does not show whether a quorum received the latter.
 """
 
-from __future__ import annotations
-
 import io
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -21,6 +19,7 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.input_limits import DATABASE_BYTES, InputError, NoFileError
 from ko_tui.util.regex import regex
+lazy from ko_tui.util.input_files import Selection, input_file
 
 _SOUTHBOUND = regex(r"(?:sb(?:_db)?\.db(?:\.\w+)?|\.kosnap)$")
 
@@ -56,11 +55,6 @@ def load_database(path: str | Path) -> Database:
 
     Raises DatabaseFileError.
     """
-    from ko_tui.util.input_files import (
-        Selection,
-        input_file,
-    )  # slow to import, and not needed for a live cluster
-
     try:
         file = input_file(
             Path(path), Selection(DATABASE_BYTES, lambda member: bool(_SOUTHBOUND.search(member)))

@@ -4,8 +4,6 @@ Only committed entries are applied. A Raft member writes an entry when it arrive
 quorum has it. Until then, a new leader may replace the entry. Sources: ovsdb(5), ovsdb/raft.c (2.17 to 3.7).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Any, NamedTuple
 

@@ -3,8 +3,6 @@
 Sources: ovsdb/file.c (``_date``, ``_comment``), ovsdb/storage.c (when a server compacts its file).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 from typing import Annotated, Any, BinaryIO

@@ -1,7 +1,5 @@
 """Types of values in file notation (RFC 7047, section 5.1), for structs that decode a large table quickly."""
 
-from __future__ import annotations
-
 Strings = str | tuple[str, tuple[str, ...]]
 """A set of strings: its only member, or "set" and the members."""
 StringMap = tuple[str, tuple[tuple[str, str], ...]]

@@ -8,8 +8,6 @@ order here is exact but for a few rows among thousands. Sources: include/openvsw
 (MurmurHash3), lib/uuid.h, lib/shash.c, lib/ovsdb-idl.c.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from struct import unpack
 

@@ -1,7 +1,5 @@
 """Select rows as the ``list`` and ``find`` commands of ovn-nbctl(8) do."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Split an OVSDB file into records: a header line with length and SHA-1, then JSON. Source: ovsdb(5)."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 An empty set becomes None, a set of one its member, a larger set a tuple, a map a dict, and a UUID its text.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -3,8 +3,6 @@
 Decoded, an optional scalar is its value or None, a set a tuple, a map a dict, and a reference the UUID of its row.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Literal
 

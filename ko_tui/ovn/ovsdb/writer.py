@@ -1,7 +1,5 @@
 """Write a database as a standalone file, as ``ovsdb-client backup`` does. Source: ovsdb(5)."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator, Sequence
 from itertools import islice

@@ -1,7 +1,5 @@
 """Find the flows in which two states of a network differ."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from ko_tui.ovn.ovsdb.database import Table

@@ -1,7 +1,5 @@
 """Divide the packets in a table among its flows."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from itertools import groupby

@@ -1,7 +1,5 @@
 """All connections of a network: each sender to every address, protocol, port and backend, with the first reply."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from copy import copy
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Connection tracking and NAT for sets of packets, by the rules of ``simulate/conntrack.py``."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterator
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The actions that change packets without leaving the table, as ``simulate/network.py`` runs them for one."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any

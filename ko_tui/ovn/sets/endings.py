@@ -1,7 +1,5 @@
 """How connections end."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """Send the requests of a set of connections through the flows, and then their replies."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from enum import Enum, auto

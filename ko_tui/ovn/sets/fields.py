@@ -3,8 +3,6 @@
 A packet is in one table at a time, so one store serves them all: a write adds a layer for the packets that it changes.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The logical flows of one table in all switches, or in all routers. They are parsed when packets reach them."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Sequence
 from itertools import chain

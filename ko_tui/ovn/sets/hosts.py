@@ -1,7 +1,5 @@
 """The ends of connections: who sends, to which addresses, and by which next hop."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_interface
 from typing import NamedTuple

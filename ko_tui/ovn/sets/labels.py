@@ -3,8 +3,6 @@
 The label's number is one more variable. So a lookup takes no longer in a cluster with thousands of other labels.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Mapping
 
 from ko_tui.ovn.sets.space import PacketSet, Space, Variable

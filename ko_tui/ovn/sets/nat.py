@@ -1,7 +1,5 @@
 """The actions that pass packets through conntrack, after which they continue in the next table."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """A southbound database for sets of packets. Ports are numbered across all datapaths, so a row is evaluated once."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from itertools import groupby, takewhile

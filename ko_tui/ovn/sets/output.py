@@ -1,7 +1,5 @@
 """The action ``output``: from the ingress pipeline to the egress pipeline, and from there to a port."""
 
-from __future__ import annotations
-
 from ko_tui.ovn.sets.endings import Fate
 from ko_tui.ovn.sets.fields import CHASSIS, DATAPATH, FLAGS, INPORT, LOOPBACK, OUTPORT
 from ko_tui.ovn.sets.network import Network

@@ -1,7 +1,5 @@
 """Move sets of packets from table to table, until each has ended or left by a port."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The second packet of a balanced connection has the backend's address already in the ACLs before the load balancer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from itertools import takewhile
 

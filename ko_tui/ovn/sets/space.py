@@ -4,8 +4,6 @@ The variables describe a connection as its client opens it, and are never rewrit
 combined, whichever table or database they come from.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager

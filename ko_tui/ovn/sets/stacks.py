@@ -1,7 +1,5 @@
 """What the hosts do: open connections, address packets to a next hop, accept them, and reply."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from functools import cache, partial
 

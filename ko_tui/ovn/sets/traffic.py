@@ -1,7 +1,5 @@
 """The state of all packets on their way: their fields, what they have met, and how they have ended."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 

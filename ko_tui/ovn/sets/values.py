@@ -3,8 +3,6 @@
 MAC addresses, ports and registers need no variables of their own, and a match on one of them is a dictionary lookup.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple

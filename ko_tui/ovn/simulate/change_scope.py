@@ -3,8 +3,6 @@
 A packet that has none of them, in any field or register, takes the same path before and after. Source: ovn-sb(5).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Set
 from contextlib import suppress
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Find the matching flows of a table without testing each one: a tuple space search, as in Open vSwitch."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Evaluate a match clause by clause: each is true, false or unknown for a packet, and has the packet's value."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import cache, cached_property
 from typing import Any

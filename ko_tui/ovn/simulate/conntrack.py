@@ -1,7 +1,5 @@
 """Connection tracking, as far as one packet and its reply need it. Source: lib/conntrack.c of Open vSwitch."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ Where ovn-trace makes an assumption, the simulator makes the same one.
 Source: utilities/ovn-trace.c of OVN 22.03.8, 23.03.1 and 25.03.3; lib/meta-flow.c for when a field is written.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.ovn.language.actions import Action, ActionCall, Assign, Exchange, Pipeline, ResultCall

@@ -1,7 +1,5 @@
 """Decoders for some columns of a Logical_Flow."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ko_tui.ovn.ovsdb.notation import NO_PAIRS, StringMap

@@ -1,7 +1,5 @@
 """The logical flows of a southbound database, indexed by datapath, pipeline and table, and decoded on demand."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Container, Iterable, Mapping, Sequence
 from functools import cache

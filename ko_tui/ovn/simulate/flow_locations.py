@@ -1,7 +1,5 @@
 """The datapaths, pipeline and table of each logical flow, read without its match and actions."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from typing import Annotated, Literal

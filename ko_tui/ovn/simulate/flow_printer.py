@@ -1,7 +1,5 @@
 """Format logical flows as ovn-trace prints them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.ovn.language.actions import Action, Pipeline, actions_with_zone, to_trace_text

@@ -5,8 +5,6 @@ The work that does not depend on the packet is done once: negation moves inward,
 Source: lib/expr.c of OVN.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from copy import copy

@@ -4,8 +4,6 @@ Each term sets bits of the packet and implies its prerequisites: ``tcp.dst == 80
 choice (``ip`` is IPv4 or IPv6), the other terms must decide it. Bits that no term sets are 0.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 

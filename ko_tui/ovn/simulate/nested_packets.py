@@ -1,7 +1,5 @@
 """The packets that nested actions such as ``arp``, ``icmp4`` and ``tcp_reset`` create."""
 
-from __future__ import annotations
-
 from ko_tui.ovn.simulate.packet_state import (
     ARP_REQUEST,
     ND_ADVERTISEMENT,

@@ -7,8 +7,6 @@ Source: OVN's controller (lib/actions.c, controller/lflow.c, controller/physical
 checked with real packets by ``tests/lab/differential/real.py``.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from functools import lru_cache

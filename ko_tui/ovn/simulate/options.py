@@ -1,7 +1,5 @@
 """The options of a simulated trace, which correspond to those of ovn-trace(8)."""
 
-from __future__ import annotations
-
 import re
 
 from msgspec import Struct, field

@@ -1,7 +1,5 @@
 """The tree that a trace builds, printed exactly as ovn-trace prints it. Source: utilities/ovn-trace.c."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

@@ -1,7 +1,5 @@
 """Format a packet as Open vSwitch does. Source: ``flow_format`` in lib/flow.c."""
 
-from __future__ import annotations
-
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
 from ko_tui.ovn.packet import CT_STATES, TCP_FLAGS, openflow_name
 from ko_tui.ovn.simulate.packet_state import (

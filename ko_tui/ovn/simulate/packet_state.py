@@ -5,8 +5,6 @@ ovn-trace's results depend on that layout: TCP, UDP and SCTP ports and the ICMP 
 ``tp_dst``, ARP shares the IPv4 addresses, and so on. Source: lib/flow.h, lib/meta-flow.c, OVN's lib/logical-fields.c.
 """
 
-from __future__ import annotations
-
 from functools import cache
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """The port security checks of OVN 22.06 and later."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.ovn.packet import link_local

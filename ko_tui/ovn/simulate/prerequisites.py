@@ -1,7 +1,5 @@
 """The prerequisites of a flow's actions, which OVN adds to its match."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ko_tui.ovn.language import match

@@ -1,7 +1,5 @@
 """Reproduce the random choices of a real ovn-trace run, so that a simulation can be compared with it."""
 
-from __future__ import annotations
-
 from heapq import heappop, heappush
 
 from msgspec.structs import replace

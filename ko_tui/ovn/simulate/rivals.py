@@ -1,7 +1,5 @@
 """The flows of a table that a packet did not take, the nearest first, and the clauses that it failed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Hashable, Sequence
 from functools import partial

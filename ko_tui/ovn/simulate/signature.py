@@ -1,7 +1,5 @@
 """Find the bits that a match tests for equality, without parsing every match."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from functools import cache, lru_cache

@@ -1,7 +1,5 @@
 """The simulator: traces packets through the logical flows of a southbound database, as ovn-trace does."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 
 from msgspec import Struct, field

@@ -3,8 +3,6 @@
 Source: ovn-sb(5), utilities/ovn-trace.c.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, cached_property, lru_cache

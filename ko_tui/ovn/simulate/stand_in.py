@@ -4,8 +4,6 @@ The other sender's port, node and addresses are put into the packet at each tabl
 winning flow has the same actions everywhere, its packets take the same way. No action has to run for that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cache
 from ipaddress import ip_address

@@ -1,7 +1,5 @@
 """The packets that traces had in each table, and whether a changed flow may match one of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from ko_tui.ovn.simulate.flow_index import Step

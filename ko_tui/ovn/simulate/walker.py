@@ -5,9 +5,8 @@ that only change the packet are in ``effects``.
 Source: utilities/ovn-trace.c of OVN 22.03.8, 23.03.1, 25.03.3 and 26.03.2.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
+lazy from concurrent.futures import ThreadPoolExecutor
 
 from msgspec.structs import replace
 
@@ -210,8 +209,6 @@ class Walker:
         if self.nesting % TABLES_PER_THREAD:
             self.run_actions(actions, lines, step, state, parent)
         else:
-            from concurrent.futures import ThreadPoolExecutor  # slow to import, and few paths are this long
-
             with ThreadPoolExecutor(1, thread_name_prefix="ko-simulate") as pool:
                 pool.submit(self.run_actions, actions, lines, step, state, parent).result()
         self.nesting -= 1

@@ -1,17 +1,12 @@
 """Render ``ko-tui preflight``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.render.lines import text_lines
 from ko_tui.render.page import Block, Page, text_block
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.admin.preflight import PermissionRow, Preflight, PreflightResult
-    from ko_tui.backend.model.enforcement import Enforcement
+lazy from ko_tui.backend.commands.admin.preflight import PermissionRow, Preflight, PreflightResult
+lazy from ko_tui.backend.model.enforcement import Enforcement
 
 _ALLOWED = {True: "yes", False: "no ", None: "?  "}
 

@@ -1,7 +1,5 @@
 """The output of ``explain`` for a text, a file or an expression."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec import UNSET

@@ -1,7 +1,5 @@
 """An address set or a port group, with its members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from rich.cells import cell_len

@@ -1,7 +1,5 @@
 """Explained outputs of Open vSwitch: ``dump-flows`` and ``dpctl/dump-flows``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.commands.explain.openflow import (

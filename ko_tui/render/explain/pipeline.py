@@ -1,7 +1,5 @@
 """The tables of a pipeline in order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """The register map: what each register holds, and which tables set and read it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import groupby
 

@@ -1,7 +1,5 @@
 """The explained outputs of a text. Several outputs get an overview of their verdicts first."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 

@@ -1,7 +1,5 @@
 """Explained logs and events."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec import UNSET

@@ -1,7 +1,5 @@
 """An explained ``ofproto/trace``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.commands.explain.switch_trace import ExplainedSwitchTrace, SwitchPass

@@ -1,7 +1,5 @@
 """The meanings of a term of OVN."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.commands.explain.result import ExplainResult, FlowOrigin, TableExample
@@ -14,6 +12,7 @@ from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import BLANK, Line, padded, spaced, table_lines, text_lines
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
+lazy from ko_tui.render.explain.named_sets import sets_lines
 
 MAX_IN_FULL = 3  # meanings; more are listed with one line each
 LABEL_CELLS = 12
@@ -74,8 +73,6 @@ def _describe_origin(origin: FlowOrigin) -> str:
 
 def _content(result: ExplainResult, width: int) -> list[Line]:
     if result.sets:
-        from ko_tui.render.explain.named_sets import sets_lines  # loads the code for clusters
-
         return sets_lines(result.sets)
     if result.pipeline:
         return list(pipeline_lines(result.pipeline, width))

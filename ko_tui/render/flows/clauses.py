@@ -1,7 +1,5 @@
 """Break a match or a list of actions into lines between its clauses."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from rich.cells import cell_len

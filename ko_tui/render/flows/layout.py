@@ -3,8 +3,6 @@
 No cell is cut. One that is too long for its column moves the next to the right, or to the next line.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """One explained logical flow, and the parts that it shares with a stage of a trace."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts

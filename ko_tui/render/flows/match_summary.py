@@ -1,7 +1,5 @@
 """A match in a few words, for a row of a list: ``TCP 80, from default/client``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.ovn.explain.catalogue import meaning_of

@@ -1,7 +1,5 @@
 """The OpenFlow flows of a node as rows and cards, with the names of datapaths, pods and registers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Which rows of a table are listed in the room that it has, and which are folded."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable, Collection, Iterable, Sequence
 from itertools import accumulate

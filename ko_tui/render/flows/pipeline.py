@@ -1,7 +1,5 @@
 """The rules of a switch or router: their rows, and the details of the selected one."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct, field

@@ -1,10 +1,8 @@
 """The rows of a table of logical flows or OpenFlow flows."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -21,9 +19,7 @@ from ko_tui.render.lines import Piece, Tone
 from ko_tui.render.outcome import outcome_sign
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import N_, tr
-
-if TYPE_CHECKING:
-    from ko_tui.render.highlight import Syntax
+lazy from ko_tui.render.highlight import Syntax
 
 NEIGHBOURS = 3  # rows on each side with which a row is compared
 
@@ -45,7 +41,7 @@ class FlowSource(NamedTuple):
 
     match: str
     actions: str
-    syntax: tuple[Syntax, Syntax]
+    syntax: "tuple[Syntax, Syntax]"
 
 
 class RuleRow(Struct, frozen=True):
@@ -65,7 +61,7 @@ class RuleRow(Struct, frozen=True):
     warning: str | None = None
     sign: Piece = (" ", "")
     group: int | None = None  # below whose row it is
-    syntax: tuple[Syntax, Syntax] | None = None
+    syntax: "tuple[Syntax, Syntax] | None" = None
     note: str = ""
 
     @property

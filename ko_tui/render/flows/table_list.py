@@ -1,7 +1,5 @@
 """The list of the tables of a datapath or a node, in groups by what they do."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 from typing import Any, NamedTuple

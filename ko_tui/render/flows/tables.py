@@ -1,7 +1,5 @@
 """The cards of a rule and of a table, and what the pipeline browser needs to know about their flows."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

@@ -1,15 +1,9 @@
 """Packet counts and rates as the cells of a table."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from ko_tui.render.lines import short_count
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.model.flows.counts import FlowCounts
-    from ko_tui.ovn.output.dump_flows import Traffic
+lazy from ko_tui.backend.model.flows.counts import FlowCounts
+lazy from ko_tui.ovn.output.dump_flows import Traffic
 
 
 def packets_text(traffic: Traffic | None) -> str:

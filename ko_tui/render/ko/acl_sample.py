@@ -1,16 +1,10 @@
 """Render ``ko-tui acl-sample``."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.page import Block, Page, Verbatim
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.ko.acl_sample import AclSample, DecodedSample
+lazy from ko_tui.backend.commands.ko.acl_sample import AclSample, DecodedSample
 
 
 def render_acl_sample(sample: DecodedSample, query: AclSample, page: Page) -> list[Block]:

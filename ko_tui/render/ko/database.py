@@ -1,7 +1,5 @@
 """Render ``ko-tui nb`` and ``ko-tui sb``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.access.replicas.databases import SCHEMA

@@ -1,9 +1,6 @@
 """Render ``ko-tui diagnose``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.finding import NOTES, Finding, Severity, causes_first
 from ko_tui.render.finding import not_checked_lines
@@ -13,10 +10,8 @@ from ko_tui.render.page import Page
 from ko_tui.render.report import ALWAYS_SHOWN, render_report, report_heading, report_lines
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.ko.diagnose.query import Diagnose
-    from ko_tui.backend.commands.report_result import ReportResult
+lazy from ko_tui.backend.commands.ko.diagnose.query import Diagnose
+lazy from ko_tui.backend.commands.report_result import ReportResult
 
 
 def render_diagnosis(result: ReportResult, query: Diagnose, page: Page) -> list[Line]:

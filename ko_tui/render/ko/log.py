@@ -1,7 +1,5 @@
 """Render ``ko-tui log``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.commands.explain.inputs import explain_path

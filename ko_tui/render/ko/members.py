@@ -1,7 +1,5 @@
 """Render the members of one OVN database as a table, so that their differences stand out."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName

@@ -1,13 +1,7 @@
 """Render ``ko-tui reload``."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from ko_tui.render.page import Block, Page, text_block
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.ko.reload.query import Reload, ReloadResult
+lazy from ko_tui.backend.commands.ko.reload.query import Reload, ReloadResult
 
 
 def render_reload(result: ReloadResult, query: Reload, page: Page) -> list[Block]:

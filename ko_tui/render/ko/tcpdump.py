@@ -1,18 +1,13 @@
 """Captured packets as plain text, in tcpdump's vocabulary."""
 
-from __future__ import annotations
-
 import time
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.packets.pcap import LINKTYPE_ETHERNET
 from ko_tui.render.page import Block, Page, Verbatim
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.ko.tcpdump.options import TimeFormat
-    from ko_tui.backend.commands.ko.tcpdump.query import ListedPacket, Tcpdump
-    from ko_tui.backend.model.packets.decode import EndpointPacket
+lazy from ko_tui.backend.commands.ko.tcpdump.options import TimeFormat
+lazy from ko_tui.backend.commands.ko.tcpdump.query import ListedPacket, Tcpdump
+lazy from ko_tui.backend.model.packets.decode import EndpointPacket
 
 _BYTES_PER_ROW = 16
 _TRACEABLE = frozenset({"tcp", "udp", "sctp", "icmp", "icmp6"})

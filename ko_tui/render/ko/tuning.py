@@ -1,17 +1,12 @@
 """Render ``ko-tui tuning``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.render.page import Block, Page, Unfolded
 from ko_tui.render.report import render_report
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.ko.tuning.query import Tuning
-    from ko_tui.backend.commands.report_result import ReportResult
+lazy from ko_tui.backend.commands.ko.tuning.query import Tuning
+lazy from ko_tui.backend.commands.report_result import ReportResult
 
 
 def render_tuning(result: ReportResult | str, query: Tuning, page: Page) -> Sequence[Block]:

@@ -1,7 +1,5 @@
 """Render the banner of the dashboard: the state in one word, and its reason."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,9 +1,7 @@
 """The rows of the Status screen for the databases, ovn-northd, the components, the nodes and the pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.render.lines import Line, Piece, named, padded, table_lines, text_lines
@@ -15,10 +13,8 @@ from ko_tui.render.status.signs import is_problem, sign, worst
 from ko_tui.render.status.summary import Figure
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.status.model import ChassisHealth, Health
-    from ko_tui.backend.network.control_plane.workloads import ComponentHealth
+lazy from ko_tui.backend.commands.status.model import ChassisHealth, Health
+lazy from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 
 ClusterPart = Literal["nb", "sb", "northd", "components", "nodes", "pods"]
 PART_TITLES: dict[ClusterPart, str] = {

@@ -1,7 +1,5 @@
 """Render how many pods reach their gateway, DNS and the API server."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ko_tui.backend.commands.status.connections import (

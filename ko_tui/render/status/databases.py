@@ -1,9 +1,6 @@
 """Render the members of both databases and ovn-northd, one row for each pod: they fail together with their node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.render.cells import short_hosts
@@ -12,11 +9,9 @@ from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row
 from ko_tui.render.status.times import age_text
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.replicas.databases import DatabaseName
-    from ko_tui.backend.commands.status.model import Health
-    from ko_tui.backend.model.facts.members import RaftMember
+lazy from ko_tui.backend.access.replicas.databases import DatabaseName
+lazy from ko_tui.backend.commands.status.model import Health
+lazy from ko_tui.backend.model.facts.members import RaftMember
 
 WIDE = 140  # from this width on, the first table has all columns
 NARROW = 76  # below this width, it has only the role and the term

@@ -1,9 +1,6 @@
 """Render the rules that drop packets now, one in each row."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from ko_tui.render.cells import short_hosts
 from ko_tui.render.flows.traffic import rate_text
@@ -14,11 +11,9 @@ from ko_tui.render.status.signs import sign
 from ko_tui.render.status.times import age_text, clock_time
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.drops.counters import RuleDrops
-    from ko_tui.backend.commands.drops.details import DroppedTraffic
-    from ko_tui.backend.commands.status.drops import CurrentDrops, DropTrend
+lazy from ko_tui.backend.commands.drops.counters import RuleDrops
+lazy from ko_tui.backend.commands.drops.details import DroppedTraffic
+lazy from ko_tui.backend.commands.status.drops import CurrentDrops, DropTrend
 
 _RATE = 7  # cells
 _WIDE = 100

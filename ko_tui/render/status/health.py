@@ -1,10 +1,7 @@
 """Render the state of the control plane: the findings first, then the tables that they are drawn from."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 from rich.cells import cell_len
@@ -23,11 +20,9 @@ from ko_tui.render.status.summary import age_lines, headline_line, summary_line,
 from ko_tui.render.status.table import FixedColumn, headings, problem_lines, row_cells
 from ko_tui.texts.i18n import N_, abbreviate, join, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.status.model import ChassisHealth, Health
-    from ko_tui.backend.commands.status.query import Status, StatusResult
-    from ko_tui.render.page import Page
+lazy from ko_tui.backend.commands.status.model import ChassisHealth, Health
+lazy from ko_tui.backend.commands.status.query import Status, StatusResult
+lazy from ko_tui.render.page import Page
 
 MAX_RECORDED = 5
 MAX_OMITTED = 3  # parts that are named without -o wide

@@ -1,9 +1,6 @@
 """The Raft members, the nodes and the components, for the room that a large terminal has beside the problems."""
 
-from __future__ import annotations
-
 from itertools import islice
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -18,9 +15,7 @@ from ko_tui.render.status.items import Block, StatusItem, heading_line
 from ko_tui.render.status.signs import sign
 from ko_tui.texts.i18n import join, plural, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.status.model import ChassisHealth, Health
+lazy from ko_tui.backend.commands.status.model import ChassisHealth, Health
 
 LAG_FROM = 84  # cells in which the names of the members are whole beside their lag
 

@@ -1,22 +1,18 @@
 """The items that the lists of the Status screen consist of."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from rich.cells import cell_len
 
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.drops.counters import RuleDrops
-    from ko_tui.backend.network.control_plane.workloads import ComponentHealth
-    from ko_tui.ovn.explain.changes.northbound import ObjectChange
-    from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.render.status.cluster_rows import ClusterPart
-    from ko_tui.render.status.problems import ListedProblem
+lazy from ko_tui.backend.commands.drops.counters import RuleDrops
+lazy from ko_tui.backend.network.control_plane.workloads import ComponentHealth
+lazy from ko_tui.ovn.explain.changes.northbound import ObjectChange
+lazy from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.render.status.cluster_rows import ClusterPart
+lazy from ko_tui.render.status.problems import ListedProblem
 
 
 class StatusItem(NamedTuple):
@@ -28,14 +24,14 @@ class StatusItem(NamedTuple):
 
     section: str
     key: Hashable = None
-    problem: ListedProblem | None = None
-    part: ClusterPart | None = None
-    drops: RuleDrops | None = None
-    changes: Sequence[ObjectChange] = ()
-    object: ObjectRef | None = None
+    problem: "ListedProblem | None" = None
+    part: "ClusterPart | None" = None
+    drops: "RuleDrops | None" = None
+    changes: "Sequence[ObjectChange]" = ()
+    object: "ObjectRef | None" = None
     note: str = ""
     member: str = ""
-    component: ComponentHealth | None = None
+    component: "ComponentHealth | None" = None
     opens_network: bool = False
 
 

@@ -1,7 +1,5 @@
 """The result of ``status`` in the text format of Prometheus. deploy/alerts.yaml has rules for these metrics."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from prometheus_client import CollectorRegistry, Gauge, generate_latest

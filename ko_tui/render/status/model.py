@@ -1,9 +1,6 @@
 """What the Status screen shows: a headline, and one list of problems, parts of the cluster, drops and changes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.render.changes import change_rows
 from ko_tui.render.folding import fold, folded, with_ellipsis
@@ -20,12 +17,9 @@ from ko_tui.render.status.problem_list import problem_rows
 from ko_tui.render.status.signs import is_problem, sign, signed
 from ko_tui.render.status.summary import Figure, age_lines, figures
 from ko_tui.texts.i18n import join, plural, tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.responsiveness import Daemon
-    from ko_tui.backend.commands.status.overview import Overview, RecentChanges
-    from ko_tui.ovn.explain.changes.northbound import ObjectChange
-
+lazy from ko_tui.backend.access.cluster.responsiveness import Daemon
+lazy from ko_tui.backend.commands.status.overview import Overview, RecentChanges
+lazy from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
 CARD_LINES = 14
 MIN_SECTION = 4  # lines, with its heading

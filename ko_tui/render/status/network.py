@@ -1,9 +1,6 @@
 """The network as a tree of VPCs and subnets, with the use of their addresses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -16,10 +13,8 @@ from ko_tui.render.status.items import Block, StatusItem, heading_line
 from ko_tui.render.status.signs import RANKS, is_problem, sign
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.status.subnets import NetworkUse, SubnetUse
-    from ko_tui.backend.model.finding import Finding
+lazy from ko_tui.backend.commands.status.subnets import NetworkUse, SubnetUse
+lazy from ko_tui.backend.model.finding import Finding
 
 BAR_CELLS = 8
 MIN_NAME = 12  # cells

@@ -1,7 +1,5 @@
 """When each problem appeared on the Status screen."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping, Set
 from math import inf
 from typing import Any

@@ -1,7 +1,5 @@
 """The Status screen before its first result: the control plane, without a tick or a verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.commands.status.overview import Overview

@@ -1,7 +1,5 @@
 """The rows of a problem on the Status screen: its title, and one line of cause."""
 
-from __future__ import annotations
-
 from rich.cells import cell_len
 
 from ko_tui.backend.model.finding import NEW_SINCE, is_consequence

@@ -1,9 +1,7 @@
 """The problems on the Status screen: the findings of ``status``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -19,9 +17,7 @@ from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, worst
 from ko_tui.render.status.times import clock_time
 from ko_tui.texts.i18n import join, plural, tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.status.overview import Overview
+lazy from ko_tui.backend.commands.status.overview import Overview
 
 
 class ListedProblem(NamedTuple):
@@ -40,7 +36,7 @@ class ListedProblem(NamedTuple):
 class Assessment(NamedTuple):
     """An overview with its problems, the worst first. ``dns_age`` is "" unless the trace to DNS is old."""
 
-    overview: Overview
+    overview: "Overview"
     entries: Sequence[ListedProblem]
     dns_age: str = ""
 

@@ -1,7 +1,5 @@
 """The sign and the tone of each state. A state is the name of a severity."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ko_tui.render.glyphs import glyphs

@@ -1,9 +1,7 @@
 """Render the headline of the status, and the line with its figures."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from rich.cells import cell_len
 
@@ -14,10 +12,8 @@ from ko_tui.render.status.databases import NARROW
 from ko_tui.render.status.signs import is_problem, sign, worst
 from ko_tui.texts.i18n import join, plural, tr
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.replicas.databases import DatabaseName
-    from ko_tui.backend.commands.status.model import Health
+lazy from ko_tui.backend.access.replicas.databases import DatabaseName
+lazy from ko_tui.backend.commands.status.model import Health
 
 OLD_SECONDS = 60.0
 

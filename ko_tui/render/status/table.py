@@ -1,7 +1,5 @@
 """Rows and headings for the tables of the status, whose columns have fixed widths."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

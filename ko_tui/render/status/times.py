@@ -1,7 +1,5 @@
 """Short forms of times and ages for the status."""
 
-from __future__ import annotations
-
 import time
 
 from ko_tui.texts.i18n import tr

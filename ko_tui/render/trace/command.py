@@ -1,7 +1,5 @@
 """The output of the command ``trace``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec import UNSET
@@ -28,6 +26,9 @@ from ko_tui.render.trace.stages import explained_trace_lines, path_lines
 from ko_tui.render.trace.verdict import entry_point_lines, note_lines, outcome_line
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
+lazy from ko_tui.render.openflow import datapath_lines
+lazy from ko_tui.render.trace.fork import comparison_lines
+lazy from ko_tui.render.trace.rivals import why_not_lines
 
 
 def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Iterator[Block]:
@@ -49,14 +50,10 @@ def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Ite
                 [[(visible(line), "dim")] for line in (trace_command(report.plan), report.command)]
             )
         case ComparisonReport():
-            from ko_tui.render.trace.fork import comparison_lines  # only --compare needs it
-
             yield from comparison_lines(report.comparison, (report.a, report.b), page.width, report.traces)
         case SimulatorOutput():
             yield Verbatim(report.text)
     if isinstance(report, StagesReport) and report.why_not is not UNSET:
-        from ko_tui.render.trace.rivals import why_not_lines  # only --why-not needs it
-
         if not report.why_not.drops:
             yield from spaced(text_lines(tr("No flow drops this packet.")))
         yield from why_not_lines(report.why_not.tables, page.width)
@@ -84,8 +81,6 @@ def _explained_output(result: Connection, query: TraceOptions, page: Page) -> It
     yield from note_lines(explained, has_all_endpoints=bool(result.endpoints))
     yield from path_lines(result, page.text_width, is_verbose=query.verbose)
     if result.datapath is not None:
-        from ko_tui.render.openflow import datapath_lines  # only --ovs needs it
-
         yield from [BLANK, *datapath_lines(result.datapath, everything=False)]
     commands = command_lines(result, next_steps=not query.why_not, commands=query.verbose)
     yield Unfolded(commands)

@@ -1,20 +1,15 @@
 """The shell commands of a trace, and its next steps."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.advice import own_command
 from ko_tui.render.lines import Line, section
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import for_shell
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.model import Connection
-    from ko_tui.backend.paths.trace.model import TracePlan
+lazy from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.trace.model import TracePlan
 
 
 def command_lines(result: Connection, *, next_steps: bool = True, commands: bool = True) -> list[Line]:

@@ -1,11 +1,8 @@
 """Export an explained trace as text or JSON."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
@@ -13,11 +10,10 @@ from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.stages import MAX_CELLS, path_lines
 from ko_tui.texts.i18n import for_shell, join, tr
 from ko_tui.util.escaping import json_text, visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.source import SourceInfo
-    from ko_tui.backend.paths.connection.model import Connection
-
+lazy from ko_tui.backend.access.source import SourceInfo
+lazy from ko_tui.backend.commands.query import to_json
+lazy from ko_tui.backend.commands.trace.reporting import trace_report
+lazy from ko_tui.backend.paths.connection.model import Connection
 
 FORMATS = {".txt": "text", ".json": "json"}
 
@@ -29,9 +25,6 @@ def export(result: Connection, file_format: str, info: SourceInfo | None, taken_
     """
     if file_format == "json":
         # Only JSON needs the report, whose import would delay the trace screen.
-        from ko_tui.backend.commands.query import to_json
-        from ko_tui.backend.commands.trace.reporting import trace_report
-
         return json_text(to_json(trace_report(result, info, taken_at)), indent=2) + "\n"
     if info is not None and info.taken_at:
         taken_at = datetime.fromisoformat(info.taken_at).timestamp()

@@ -1,10 +1,7 @@
 """The match and the actions of a traced stage: each part as OVN writes it, beside what it means for the packet."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -24,13 +21,11 @@ from ko_tui.render.trace.stage_card import match_line, origin_note
 from ko_tui.texts.i18n import join, plural, tr
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.model.flows.named_sets import NamedSet
-    from ko_tui.backend.paths.debugger.flow_facts import FlowFacts
-    from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
-    from ko_tui.ovn.explain.objects import ObjectNames
-    from ko_tui.ovn.versions import OvnVersion
+lazy from ko_tui.backend.model.flows.named_sets import NamedSet
+lazy from ko_tui.backend.paths.debugger.flow_facts import FlowFacts
+lazy from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
+lazy from ko_tui.ovn.explain.objects import ObjectNames
+lazy from ko_tui.ovn.versions import OvnVersion
 
 SELECTED: Tone = "cursor"
 _GAP = 2

@@ -1,10 +1,7 @@
 """Two traces side by side, with what is alike folded."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby, zip_longest
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -26,9 +23,7 @@ from ko_tui.render.trace.rail import (
 from ko_tui.render.trace.verdict import outcome_line, verdict_line
 from ko_tui.texts.i18n import abbreviate, plural, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.connection.model import Connection
 
 MAX_FIELDS = 4
 _LEAD = 2  # cells for the sign of a row

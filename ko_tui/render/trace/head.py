@@ -1,9 +1,6 @@
 """The lines above the rail of a trace: its verdict, the cause, a Service's endpoints, and what is in doubt."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -24,10 +21,8 @@ from ko_tui.render.trace.verdict import (
 )
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line, visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.data import Path, ServiceEndpoint
-    from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.connection.data import Path, ServiceEndpoint
+lazy from ko_tui.backend.paths.connection.model import Connection
 
 MAX_WARNINGS = 3
 INDENT = 3  # cells before the text, after the sign of a line

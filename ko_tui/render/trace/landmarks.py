@@ -1,9 +1,6 @@
 """The facts of the rows of a path that are neither stages nor steps: its ends, switches and routers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.ovn.effects import Effect
 from ko_tui.render.endpoint import endpoint_lines
@@ -12,11 +9,9 @@ from ko_tui.render.trace.packet import layer_lines
 from ko_tui.render.trace.stage_card import CardEntry, joined_rows
 from ko_tui.render.trace.whole_path import point_lines
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.paths.connection.rows import WholePath
-    from ko_tui.ovn.explain.trace.rail import RailRow
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.paths.connection.rows import WholePath
+lazy from ko_tui.ovn.explain.trace.rail import RailRow
 
 
 def end_at(path: WholePath, row: RailRow) -> Endpoint:

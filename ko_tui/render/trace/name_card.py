@@ -1,9 +1,6 @@
 """The facts about a name in the flow of a traced stage."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import find_setter
@@ -28,11 +25,9 @@ from ko_tui.render.trace.write_table import (
 )
 from ko_tui.texts.i18n import N_, tr, tr_in
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.debugger.flow_facts import FlowFacts
-    from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
-    from ko_tui.ovn.explain.trace.writes import Write
+lazy from ko_tui.backend.paths.debugger.flow_facts import FlowFacts
+lazy from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
+lazy from ko_tui.ovn.explain.trace.writes import Write
 
 _KINDS = {
     "set": N_("address set"),

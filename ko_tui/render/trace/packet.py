@@ -1,9 +1,6 @@
 """The packet and its registers after a stage of a trace, with what the stage changed marked."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -15,9 +12,7 @@ from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Piece, cut, padded, plain
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
+lazy from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
 
 _LAYERS = (
     "eth",

@@ -1,17 +1,12 @@
 """The packet of a trace before it is traced, with the reason for each field."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.errors import KoError
 from ko_tui.render.lines import Line, padded, text_lines, warnings
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line, visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.model import TracePlan
+lazy from ko_tui.backend.paths.trace.model import TracePlan
 
 LABEL_CELLS = 12
 

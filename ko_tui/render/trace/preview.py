@@ -1,9 +1,6 @@
 """The preview in the trace form: what would happen to the packet."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.rows import WholePath
@@ -14,9 +11,7 @@ from ko_tui.render.trace.rail import UNCUT, is_effect_cut
 from ko_tui.render.trace.verdict import outcome_line, verdict_line
 from ko_tui.render.trace.whole_path import path_line
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.connection.model import Connection
 
 
 def preview_lines(

@@ -1,10 +1,7 @@
 """The rows of a trace's rail as lines: what each stage did to the packet, and which registers it set."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from itertools import takewhile
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -21,10 +18,8 @@ from ko_tui.render.outcome import loss_sign
 from ko_tui.render.trace.steps import step_pieces
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.model import ExplainedStage
-    from ko_tui.ovn.explain.trace.rail import Rail, RailRow
+lazy from ko_tui.ovn.explain.model import ExplainedStage
+lazy from ko_tui.ovn.explain.trace.rail import Rail, RailRow
 
 NUMBER_CELLS = 5  # for the sign and the number of a table
 TABLE_CELLS = 15  # for the title of a table

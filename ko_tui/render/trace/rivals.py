@@ -1,9 +1,7 @@
 """The flow that won a stage and its nearest rivals, each with the whole reason why it lost."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from rich.cells import cell_len
 
@@ -16,10 +14,8 @@ from ko_tui.render.trace.rail import signed_effect, spread
 from ko_tui.render.trace.stage_card import LABEL_CELLS, match_line, match_parts, squeezed
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.model.flows.counts import FlowCounts
-    from ko_tui.backend.paths.debugger.rivals import ListedFlow, TableFlows
+lazy from ko_tui.backend.model.flows.counts import FlowCounts
+lazy from ko_tui.backend.paths.debugger.rivals import ListedFlow, TableFlows
 
 _STANDINGS = {"wins": N_("Won"), "ties": N_("Tied")}
 MAX_UNASKED = 3  # rivals
@@ -29,8 +25,8 @@ NEAR = 0.5  # by how much more a further rival may miss than the first
 class ShownRivals(NamedTuple):
     """The flows of a stage's table, and of those before it that the trace omits. ``selected`` counts the losers."""
 
-    tables: Sequence[TableFlows]
-    counts: FlowCounts | None = None
+    tables: "Sequence[TableFlows]"
+    counts: "FlowCounts | None" = None
     selected: int | None = None
 
     @property

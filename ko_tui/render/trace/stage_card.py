@@ -1,10 +1,8 @@
 """The selected stage of a trace on a card of a given size: its table, its match, and what it reads and sets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, repeat
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from rich.cells import cell_len
 
@@ -23,9 +21,7 @@ from ko_tui.render.trace.packet import changed_fields
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
+lazy from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
 
 LABEL_CELLS = 9
 _AFTER_OPERATOR = regex(r"(?<=&&|\|\|) ")

@@ -1,10 +1,7 @@
 """The path of a trace for the shell and for files: the rows of the screen, with nothing cut."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Weight
@@ -18,9 +15,7 @@ from ko_tui.render.trace.steps import step_lines
 from ko_tui.render.trace.verdict import note_lines, verdict_line
 from ko_tui.render.trace.whole_path import path_line, path_title
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.connection.model import Connection
 
 MAX_CELLS = 120  # of a row that is not cut
 _GAP = " " * 30  # before the right part of an uncut row; no column is as wide

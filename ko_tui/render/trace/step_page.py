@@ -1,10 +1,7 @@
 """All about one stage, for stepping: why its table exists, its flow, and what that does to the packet."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, repeat
-from typing import TYPE_CHECKING
 
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import omitted_tables, registers_in_use
@@ -28,11 +25,9 @@ from ko_tui.render.trace.stage_card import (
 from ko_tui.render.trace.write_table import write_rows
 from ko_tui.texts.i18n import plural, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.rows import WholePath
-    from ko_tui.backend.paths.debugger.flow_facts import FlowFacts
-    from ko_tui.ovn.explain.model import ExplainedStage
+lazy from ko_tui.backend.paths.connection.rows import WholePath
+lazy from ko_tui.backend.paths.debugger.flow_facts import FlowFacts
+lazy from ko_tui.ovn.explain.model import ExplainedStage
 
 
 def step_page(

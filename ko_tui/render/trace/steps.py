@@ -1,7 +1,5 @@
 """The parts of a path outside of the logical flows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from rich.cells import cell_len

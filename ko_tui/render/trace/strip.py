@@ -1,10 +1,8 @@
 """The shape of a path in two rows: its ends, and each switch and router with its pipelines."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from rich.cells import cell_len
 
@@ -18,9 +16,7 @@ from ko_tui.render.trace.steps import step_pieces
 from ko_tui.render.trace.whole_path import path_line
 from ko_tui.texts.i18n import tr, tr_in
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.rows import WholePath
+lazy from ko_tui.backend.paths.connection.rows import WholePath
 
 STRIP_ROWS = 2
 SHORT_END_CELLS = 12  # of the name of a sender or receiver, before the strip scrolls

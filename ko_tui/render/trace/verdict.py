@@ -1,9 +1,6 @@
 """The verdict of a trace and its notes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.ovn.effects import PASSING, UNCERTAIN
@@ -12,9 +9,7 @@ from ko_tui.render.lines import Line, Piece, text_lines, warnings
 from ko_tui.render.outcome import outcome_piece
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.connection.model import Connection
 
 _OPTION_SHORTCUTS = {  # the shortcut of the trace screen that does the same as an option
     "--backend": "edit",

@@ -1,7 +1,5 @@
 """A register or field that is followed along the path: the stages that set it, and those that read it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct

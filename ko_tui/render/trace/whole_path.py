@@ -1,10 +1,7 @@
 """The rows of a whole connection as lines, with the column of real packets, and the cards of those outside of OVN."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import groupby
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 from rich.cells import cell_len
@@ -21,13 +18,11 @@ from ko_tui.render.trace.steps import step_card, step_lines, step_pieces, step_t
 from ko_tui.render.trace.verdict import replace_options_with_keys
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.recorded import PointCounts
-    from ko_tui.backend.paths.connection.rows import WholePath
-    from ko_tui.backend.paths.trace.ofproto_model import NodePass, TableLookup
-    from ko_tui.ovn.explain.model import PathStep
-    from ko_tui.ovn.explain.trace.rail import RailRow
+lazy from ko_tui.backend.access.recorded import PointCounts
+lazy from ko_tui.backend.paths.connection.rows import WholePath
+lazy from ko_tui.backend.paths.trace.ofproto_model import NodePass, TableLookup
+lazy from ko_tui.ovn.explain.model import PathStep
+lazy from ko_tui.ovn.explain.trace.rail import RailRow
 
 PACKET_CELLS = 10
 _POINTS = {"tunnel": N_("tunnel"), "outside": N_("physical network")}

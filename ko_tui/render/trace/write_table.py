@@ -1,10 +1,7 @@
 """What a traced stage writes, as a table: each value before and after, and the stage that reads it next."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from math import inf
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -24,10 +21,8 @@ from ko_tui.render.trace.stage_card import LABEL_CELLS
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.debugger.flow_facts import FlowFacts
-    from ko_tui.ovn.explain.model import ExplainedStage
+lazy from ko_tui.backend.paths.debugger.flow_facts import FlowFacts
+lazy from ko_tui.ovn.explain.model import ExplainedStage
 
 _GAP = 2
 _AFTER_COMMA = regex(r"(?<=[,.]) |(?<=[，、。])(?=.)")

@@ -1,7 +1,5 @@
 """Completion of tool calls: tools, nodes, commands, options, tables, columns, bridges and daemons."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from pathlib import Path

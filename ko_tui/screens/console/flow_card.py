@@ -1,10 +1,7 @@
 """The card of a logical flow in the output of ``lflow-list``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -20,11 +17,9 @@ from ko_tui.screens.frame.object_menu import object_row
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.menu import Action, ActionGroup, Menu
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.frame.base import BaseScreen
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.screens.frame.base import BaseScreen
 
 _HEADER = "Datapath: "
 

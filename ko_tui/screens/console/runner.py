@@ -1,11 +1,8 @@
 """Running the commands of the console, once or repeatedly, and showing their output."""
 
-from __future__ import annotations
-
 import codecs
 import shlex
 from functools import partial
-from typing import TYPE_CHECKING
 
 from textual.timer import Timer
 
@@ -25,10 +22,8 @@ from ko_tui.screens.frame.prompt.words import PROGRAM_PREFIX
 from ko_tui.screens.frame.text import line_count_text
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
 
 WATCH_SECONDS = 5.0
 WARNING_SECONDS = 60.0

@@ -1,7 +1,5 @@
 """The console: a prompt for the tools of kubectl ko that the guard allows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import ClassVar
@@ -26,6 +24,7 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
+lazy from ko_tui.screens.console.flow_card import open_flow_card
 
 SIGN = "> "
 WELCOME = (
@@ -105,8 +104,6 @@ class ConsoleScreen(BaseScreen):
 
     def activate_line(self) -> None:
         if parse_flow(self.copy_text()).known:
-            from ko_tui.screens.console.flow_card import open_flow_card  # loads the explanations
-
             open_flow_card(self, self.row_menu().actions)
         else:
             super().activate_line()

@@ -1,7 +1,5 @@
 """What the screens of logical flows and of OpenFlow share: tables and their rules, and the keys for them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 

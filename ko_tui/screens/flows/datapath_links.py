@@ -1,16 +1,11 @@
 """What stands behind a switch or router: its Kubernetes object, and the ovn-sbctl command that lists it."""
 
-from __future__ import annotations
-
 import shlex
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.runner import kubectl_line
 from ko_tui.backend.model.flows.logical import DatapathInfo, datapaths
 from ko_tui.ovn.object_ref import ObjectRef
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.connection import Cluster
 
 
 def datapath_object(session: Cluster, name: str) -> ObjectRef | None:

@@ -1,11 +1,9 @@
 """The switches, routers and nodes of a cluster, from which their flows are opened."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple
 
 from textual.widget import Widget
 
@@ -32,10 +30,8 @@ from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.menu import Action, Menu
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
 
 
 class NodeRow(NamedTuple):

@@ -1,9 +1,7 @@
 """The explanation of tool output that was pasted or read from a file."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from ko_tui.ovn.explain.objects import object_tokens
 from ko_tui.ovn.ovs_flow import summarize_flow
@@ -15,10 +13,8 @@ from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import SCANNED_LINES
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.screens.frame.links import ObjectLookup
 
 _PACKET = regex(r"\b(?P<protocol>tcp|udp|sctp|icmp)(?:v?6)? (?P<source>\S+) -> (?P<destination>[^\s;,]+)")
 

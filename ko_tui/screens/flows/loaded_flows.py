@@ -1,8 +1,6 @@
 """The logical flows of a switch or router, ready to be shown and searched."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ko_tui.backend.model.flows.logical import DatapathInfo
 from ko_tui.backend.model.flows.owners import find_owners
@@ -11,12 +9,10 @@ from ko_tui.backend.model.names.port_group_owners import policy_port_groups
 from ko_tui.render.flows.pipeline import LogicalRules
 from ko_tui.render.flows.rows import Position, TableRows
 from ko_tui.render.trace.rail import table_name
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.cache import Cached
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.ovn.output.lflow_list import FlowStore
+lazy from ko_tui.backend.access.cluster.cache import Cached
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.ovn.output.lflow_list import FlowStore
 
 # Of a datapath. With more, the filter searches only the raw flows, and in a thread.
 MAX_DESCRIBED_FLOWS = 2000

@@ -1,10 +1,8 @@
 """The logical flows of one switch or router: its tables, and the rules of the selected one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from msgspec.structs import replace
 
@@ -34,13 +32,11 @@ from ko_tui.util.filters import read_filter
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.menu import Action
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.ovn.output.lflow_list import Flow
-    from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.ovn.output.lflow_list import Flow
+lazy from ko_tui.screens.frame.links import ObjectLookup
 
 MAX_COOKIES = 50  # rules of a group whose OpenFlow flows are selected by cookie; with more, their table opens
 

@@ -1,11 +1,8 @@
 """The filter for logical flows: a text, several words, ``field=value``, the name of a pod, or a register."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.flows.logical import logical_flows
 from ko_tui.backend.model.flows.pipeline import TracedFlows
@@ -15,13 +12,11 @@ from ko_tui.ovn.output.lflow_list import parse_flow
 from ko_tui.screens.flows.loaded_flows import LoadedFlows, load_flows
 from ko_tui.util.filters import read_filter
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.cache import Cached
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.model.flows.logical import DatapathInfo
-    from ko_tui.ovn.output.lflow_list import FlowStore
+lazy from ko_tui.backend.access.cluster.cache import Cached
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.model.flows.logical import DatapathInfo
+lazy from ko_tui.ovn.output.lflow_list import FlowStore
 
 MAX_DESCRIBED_TOTAL = 5000  # flows of all datapaths; with more, only the raw flows are searched
 _IPV4 = regex(r"\d+(?:\.\d+){3}")

@@ -1,11 +1,9 @@
 """The OpenFlow flows of br-int on one node, with their logical stages and rates."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple
 
 from ko_tui.backend.access.source import NODES
 from ko_tui.backend.commands.drops.tables import counted_tables
@@ -27,12 +25,10 @@ from ko_tui.widgets.commands import Command, logs_command
 from ko_tui.widgets.menu import Action, command_actions
 from ko_tui.widgets.rule_lists import NO_TABLE
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.screens.frame.links import ObjectLookup
 
 MAX_DESCRIBED_FLOWS = 10_000  # with more, the filter searches only the raw flows and the names in them
 

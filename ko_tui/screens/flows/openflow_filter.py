@@ -1,20 +1,15 @@
 """The filter for OpenFlow flows, in the syntax of ovs-flowviz(8)."""
 
-from __future__ import annotations
-
 import ipaddress
 import operator
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.ovn.ovs_flow import match_fields
 from ko_tui.util.filters import read_filter
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.output.dump_flows import Rate
+lazy from ko_tui.ovn.output.dump_flows import Rate
 
 _FlowTest = Callable[["Rate"], bool]
 _Describe = Callable[["Rate"], str]

@@ -1,9 +1,6 @@
 """Explaining the output of OVN and Open vSwitch tools, with the names of the open cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from msgspec import UNSET
 
@@ -17,12 +14,10 @@ from ko_tui.render.explain.state import archive_lines
 from ko_tui.render.explain.terms import term_lines
 from ko_tui.render.lines import Line
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.explain.result import ExplainResult
-    from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.commands.explain.result import ExplainResult
+lazy from ko_tui.ovn.object_ref import ObjectRef
 
 type Explanation = tuple[str, list[Line], Mapping[str, ObjectRef]]
 """The original text, the lines of its explanation, and the objects that it mentions, by token."""

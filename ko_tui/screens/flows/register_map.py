@@ -1,11 +1,9 @@
 """The register map of one switch or router: what each register holds, and which tables set and read it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from itertools import groupby
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual.widget import Widget
 
@@ -28,10 +26,8 @@ from ko_tui.widgets.commands import Command
 from ko_tui.widgets.menu import Action, Menu, command_actions
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
 
 
 class RegisterMapScreen(BaseScreen):

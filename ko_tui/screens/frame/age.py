@@ -1,17 +1,12 @@
 """The age of a screen's content. Times are those of ``clock.now``, and 0 means never read."""
 
-from __future__ import annotations
-
 from datetime import datetime
-from typing import TYPE_CHECKING
 
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import from_recorded, now
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.connection import Cluster
 
 OLD_SECONDS = 120.0  # twice the longest time for which a screen reuses a result
 

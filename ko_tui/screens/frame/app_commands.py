@@ -1,7 +1,5 @@
 """Commands that work the same on every screen and affect the whole app: theme, context."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ko_tui.config import THEME_ALIASES
@@ -12,6 +10,7 @@ from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.texts.i18n import abbreviate, tr
 from ko_tui.util.suggestions import correction
 from ko_tui.widgets.menu import Action, Menu
+lazy from ko_tui.screens.frame.prompt.completion_names import read_names
 
 MAX_NAMED = 5  # contexts in an error
 
@@ -63,10 +62,6 @@ class AppCommands:
 
     def take_pick_context(self, name: str) -> None:
         """Open another cluster. The name is checked before the current session is closed."""
-        from ko_tui.screens.frame.prompt.completion_names import (
-            read_names,  # the first paint must not wait for the backend
-        )
-
         ko = self._screen.ko
         if not name or ko.reopen is None:
             self.action_pick_context()

@@ -1,7 +1,5 @@
 """The base class of every full screen: its frame, its parts, and the events that it passes to them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, ClassVar
 
@@ -35,6 +33,7 @@ from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
 from ko_tui.widgets.textual_compat import release_removed_widgets
+lazy from ko_tui.screens.frame.prompt.command_line import run_typed
 
 # These keys work without content, so they do not wait for the first load.
 FREE_KEYS = frozenset("1234q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}
@@ -164,8 +163,6 @@ class BaseScreen(ContentScreen):
     def run_line(self, line: str) -> None:
         """Run a line as if it was typed after ``:``."""
         # The first paint must not wait for the backend.
-        from ko_tui.screens.frame.prompt.command_line import run_typed
-
         typed = parse_command(self, line)
         if typed is None:
             return

@@ -1,7 +1,5 @@
 """The two checks before a screen changes the cluster: write mode, and a typed confirmation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from textual.app import ComposeResult

@@ -1,9 +1,8 @@
 """The content of a screen: the attributes and methods that each screen overrides."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
+lazy from pathlib import Path
 
 from ko_tui.render.lines import Line, Piece
 from ko_tui.screens.frame.worker import WorkerScreen
@@ -13,15 +12,11 @@ from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.side_pane import SidePane
 from ko_tui.widgets.text_view import TextView
-
-if TYPE_CHECKING:
-    from pathlib import Path
-
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.frame.links import ObjectLookup
-    from ko_tui.widgets.commands import Command
-    from ko_tui.widgets.menu import Action, Menu
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.widgets.commands import Command
+lazy from ko_tui.widgets.menu import Action, Menu
 
 
 class ContentScreen(WorkerScreen):

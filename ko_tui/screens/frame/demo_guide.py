@@ -1,13 +1,9 @@
 """The guide that follows a connection that a policy blocks in the demo cluster, from Status to step mode."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from ko_tui.texts.i18n import N_, tr
-
-if TYPE_CHECKING:
-    from ko_tui.screens.frame.worker import WorkerScreen
+lazy from ko_tui.screens.frame.worker import WorkerScreen
 
 FIRST_POD = "default/server"  # the cursor of Pods starts on it
 GUIDED_DESTINATION = "prod/api-6b9f7"

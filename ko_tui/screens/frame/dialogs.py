@@ -1,7 +1,5 @@
 """Small dialogs in the middle of the screen."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from textual.app import ComposeResult

@@ -1,17 +1,14 @@
 """Finding the endpoints that match what is typed into a field."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
+
+lazy from rapidfuzz import fuzz, process
 
 from ko_tui.backend.model.names.syntax import with_key_prefix
 from ko_tui.ovn.packet import is_address
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
 
 MAX_RANKED = 2000
 MIN_SIMILARITY = 70  # of 100, for an endpoint to be offered although it does not contain the text
@@ -86,8 +83,6 @@ class EndpointMatcher:
         return [index for index, text in enumerate(self._search_texts) if all(word in text for word in words)]
 
     def _similar_indexes(self, text: str) -> list[int]:
-        from rapidfuzz import fuzz, process  # only a misspelled name needs it
-
         similar = process.extract(
             text,
             self._search_texts,

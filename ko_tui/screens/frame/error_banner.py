@@ -1,7 +1,5 @@
 """The banner that shows why a screen could not load and when it retries, or else the caveats of its content."""
 
-from __future__ import annotations
-
 from textual.timer import Timer
 
 from ko_tui.errors import KoError

@@ -1,7 +1,5 @@
 """Getting the content out of a screen: to the clipboard, to a file, or as shell commands."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

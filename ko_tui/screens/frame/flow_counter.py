@@ -1,7 +1,5 @@
 """Keeping the packet counts of the logical flows on a screen current."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ko_tui.backend.access.cluster.connection import Cluster

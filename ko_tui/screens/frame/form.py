@@ -1,8 +1,6 @@
 """The base class of screens with fields that name endpoints."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual.containers import Grid
 from textual.events import Key
@@ -12,11 +10,9 @@ from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
 from ko_tui.widgets.choice_list import ChoiceList
 from ko_tui.widgets.form import Field, FieldInput
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.inventory import Inventory
-    from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.inventory import Inventory
+lazy from ko_tui.backend.access.source import Cancel
 
 
 class FormScreen(BaseScreen):

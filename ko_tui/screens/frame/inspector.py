@@ -1,10 +1,7 @@
 """Commands that open more about something: the object or logs behind a line, or an explanation of a text."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.explain.set_names import is_set_reference
@@ -15,13 +12,19 @@ from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.frame.prompt.file_names import expand_home
 from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.screens.flows.output_explainer import Explanation
-    from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.commands.explain.query import is_literal
+lazy from ko_tui.backend.commands.explain.terms import is_term
+lazy from ko_tui.backend.model.facts.manifests import read_manifest
+lazy from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.screens.flows.output_explainer import (
+    Explanation,
+    explain_file,
+    explain_output,
+    explain_term_in,
+)
+lazy from ko_tui.screens.frame.links import ObjectLookup
 
 
 class Inspector:
@@ -66,9 +69,6 @@ class Inspector:
     def take_explain(self, term: str) -> None:
         """Explain a term of OVN, a match, an action, or the text of a file."""
         # The first paint must not wait for the backend.
-        from ko_tui.backend.commands.explain.query import is_literal
-        from ko_tui.backend.commands.explain.terms import is_term
-
         if is_term(term):
             self._explain_term(term)
             return
@@ -123,27 +123,17 @@ class Inspector:
 
 
 def _find_manifest(lookup: ObjectLookup, session: Cluster, _cancel: Cancel) -> tuple[str, str] | None:
-    from ko_tui.backend.model.facts.manifests import (
-        read_manifest,  # the first paint must not wait for the backend
-    )
-
     reference = lookup(session) if callable(lookup) else lookup
     return read_manifest(session, reference) if reference is not None else None
 
 
 def _explain(text: str, width: int, session: Cluster, _cancel: Cancel) -> Explanation:
-    from ko_tui.screens.flows.output_explainer import explain_output  # as above
-
     return text, *explain_output(session, text, width)
 
 
 def _explain_file(name: str, width: int, session: Cluster, cancel: Cancel) -> Explanation:
-    from ko_tui.screens.flows.output_explainer import explain_file  # as above
-
     return explain_file(session, name, width, cancel)
 
 
 def _term_lines(term: str, width: int, session: Cluster | None, _cancel: Cancel | None) -> list[Line]:
-    from ko_tui.screens.flows.output_explainer import explain_term_in  # as above
-
     return explain_term_in(session, term, width)

@@ -1,8 +1,6 @@
 """Jumps from a row of one feature to the screen of another."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
+lazy from collections.abc import Callable, Sequence
 
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.pipeline import TracedFlows
@@ -12,16 +10,13 @@ from ko_tui.ovn.output.dump_flows import logical_keys
 from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
-
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.model.flows.logical import DatapathInfo
-    from ko_tui.backend.paths.connection.model import Connection
-    from ko_tui.backend.paths.trace.request import TraceRequest
-    from ko_tui.ovn.explain.model import ExplainedStage
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.model.flows.logical import DatapathInfo
+lazy from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.connection.tracing import trace_request
+lazy from ko_tui.backend.paths.trace.request import TraceRequest
+lazy from ko_tui.ovn.explain.model import ExplainedStage
 
 
 def open_trace(
@@ -36,8 +31,6 @@ def open_trace(
             screen.notices.show_error(error)
 
     def trace(session: Cluster, cancel: Cancel) -> Connection:
-        from ko_tui.backend.paths.connection.tracing import trace_request  # loads the simulator
-
         return trace_request(session, request, cancel=cancel)
 
     screen.run_task(

@@ -1,33 +1,26 @@
 """Finding the Kubernetes object or northbound row behind a line."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.model.flows.owners import flow_objects
+lazy from ko_tui.ovn.object_ref import ObjectRef
 
-    # An object, or a function that finds it. The function runs in a thread.
-    ObjectLookup = ObjectRef | Callable[[Cluster], ObjectRef | None] | None
+# An object, or a function that finds it. The function runs in a thread.
+type ObjectLookup = ObjectRef | Callable[[Cluster], ObjectRef | None] | None
 
 _OBJECT_KINDS = {"node": "Node", "service": "Service"}  # every other endpoint is a pod, or a NIC of one
 
 
 def flow_object(session: Cluster, uuid: str) -> ObjectRef | None:
     """Return the northbound row behind a logical flow, with its owners; None if the flow has none."""
-    from ko_tui.backend.model.flows.owners import flow_objects  # the first paint must not wait for it
-
     return flow_objects(session, [uuid]).get(uuid)
 
 
 def object_of_endpoint(endpoint: Endpoint) -> ObjectRef:
     """Return the Kubernetes object of an endpoint."""
-    from ko_tui.ovn.object_ref import ObjectRef  # the first paint must not wait for msgspec
-
     return ObjectRef(_OBJECT_KINDS.get(endpoint.kind, "Pod"), endpoint.name, namespace=endpoint.namespace)
 
 
@@ -46,7 +39,5 @@ def object_named_in(session: Cluster, text: str) -> ObjectRef | None:
 
 def object_at(kind: str, path: str) -> ObjectRef:
     """Return the object of a kind that has the name ``[NAMESPACE/]NAME``."""
-    from ko_tui.ovn.object_ref import ObjectRef  # the first paint must not wait for msgspec
-
     namespace, _, name = path.rpartition("/")
     return ObjectRef(kind, name, namespace=namespace)

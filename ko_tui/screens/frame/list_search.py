@@ -1,7 +1,5 @@
 """Filtering and searching the list of a screen."""
 
-from __future__ import annotations
-
 import asyncio
 
 from ko_tui.screens.frame.content import ContentScreen

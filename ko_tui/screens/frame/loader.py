@@ -1,10 +1,8 @@
 """Loading the content of a screen: at first, on request, and at intervals."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from textual.timer import Timer
 
@@ -15,10 +13,8 @@ from ko_tui.screens.frame.pacing import is_shown, seconds_until_due
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.util.login import retry_login
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import ApiUnavailableError, Cancel, UnauthorizedError, check_server
 
 
 class Loader:
@@ -58,12 +54,6 @@ class Loader:
         )
 
     def _fetch_in_thread(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> Any:
-        from ko_tui.backend.access.source import (  # loads the backend
-            ApiUnavailableError,
-            UnauthorizedError,
-            check_server,
-        )
-
         with session.requiring_login():
             if isinstance(error := self._error_banner.error, ApiUnavailableError | UnauthorizedError):
                 check_server(session.source, now())

@@ -1,7 +1,5 @@
 """Opening the menu of a row or of a screen, and running its actions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
@@ -20,6 +18,7 @@ from ko_tui.widgets.action_groups import split_actions
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.menu import Action, ActionGroup, Menu, MenuView
 from ko_tui.widgets.shortcuts import ROW_SHORTCUTS, Shortcut
+lazy from ko_tui.screens.frame.screen_menu import places_menu, screen_menu
 
 MIN_WIDTH = 80
 MAX_WIDTH = 100
@@ -114,16 +113,12 @@ class Menus:
 
     def screens(self) -> Menu:
         """Return the menu of the other screens and commands."""
-        from ko_tui.screens.frame.screen_menu import places_menu  # not before the first paint
-
         return places_menu(self._screen)
 
     def action_screens(self) -> None:
         self.open(self.screens)
 
     def action_help(self) -> None:
-        from ko_tui.screens.frame.screen_menu import screen_menu  # not before the first paint
-
         self._screen.prompt.close(submitted=False)
         self.open(partial(screen_menu, self._screen))
 

@@ -1,7 +1,5 @@
 """The menu of a line of text, with the objects that it names."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

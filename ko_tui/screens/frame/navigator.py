@@ -1,7 +1,5 @@
 """Moving between modes and screens."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,12 +1,10 @@
 """The screen that follows the logs of a node's daemons."""
 
-from __future__ import annotations
-
 import shlex
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from math import inf
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual.widget import Widget
 
@@ -20,11 +18,9 @@ from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.side_pane import SidePane
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel, PodRef
-    from ko_tui.ovn.explain.logs.messages import LogMessage
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel, PodRef
+lazy from ko_tui.ovn.explain.logs.messages import LogMessage
 
 POLL_SECONDS = 2.0
 IDLE_SECONDS_PER_POD = 7.0

@@ -1,7 +1,5 @@
 """Messages at the foot of a screen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,9 +1,6 @@
 """Reading the facts of an object for its menu. They are the same wherever it is opened."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.whois.query import Whois
 from ko_tui.backend.model.names.lookup import find_endpoint
@@ -13,11 +10,9 @@ from ko_tui.render.whois import whois_lines
 from ko_tui.screens.pods.details import SECTIONS, sections_of
 from ko_tui.screens.pods.queries import read_section
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.ovn.object_ref import ObjectRef
 
 
 def read_facts(

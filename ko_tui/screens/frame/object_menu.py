@@ -1,11 +1,8 @@
 """What can be done with an object, whichever screen names it."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, text_lines
@@ -13,21 +10,23 @@ from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.menu import Action, ActionGroup, Menu
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.errors import KoError
-    from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.screens.frame.base import BaseScreen
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.kinds.registry import KINDS
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.model.names.kinds import kubernetes_owner
+lazy from ko_tui.backend.model.names.lookup import find_endpoint
+lazy from ko_tui.errors import KoError
+lazy from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.ovn.packet import split_port
+lazy from ko_tui.screens.frame.base import BaseScreen
+lazy from ko_tui.screens.frame.object_facts import read_facts
+lazy from ko_tui.screens.pods.filter import PodFilter
 
 _ENDPOINT_PREFIXES = {"Pod": "", "Node": "node/", "Service": "svc/"}
 
 
 def _kubernetes_object(ref: ObjectRef) -> ObjectRef:
     """Return the owner of a northbound row if it has one; otherwise ``ref``."""
-    from ko_tui.backend.model.names.kinds import kubernetes_owner  # not before the first paint
-
     return kubernetes_owner(ref) or ref
 
 
@@ -60,8 +59,6 @@ class ObjectMenu:
         return [*text_lines(self._note), *self._lines(width)]
 
     def _read(self, session: Cluster, cancel: Cancel) -> Callable[[int], Sequence[Line]]:
-        from ko_tui.screens.frame.object_facts import read_facts  # loads the backend
-
         ref = _kubernetes_object(self._ref)
         return read_facts(ref, _endpoint_key(ref), session, cancel) if ref.name else lambda _: ()
 
@@ -111,8 +108,6 @@ def open_object_menu(screen: BaseScreen, find: Callable[[Cluster], ObjectRef | N
 
 def object_actions(screen: BaseScreen, ref: ObjectRef, endpoint: str = "") -> Iterator[Action]:
     """Yield the actions for a Kubernetes object or a northbound row. ``endpoint`` names one NIC of a pod."""
-    from ko_tui.backend.access.kinds.registry import KINDS  # not before the first paint
-
     ref = _kubernetes_object(ref)
     endpoint = endpoint or _endpoint_key(ref)
     if ref.kind.endswith(("NetworkPolicy", "SecurityGroup")):
@@ -157,8 +152,6 @@ def _open_flows(screen: BaseScreen, key: str) -> None:
     """Open the flows of an endpoint in its own switch: a pod in another VPC may have the same address."""
 
     def find(session: Cluster, _cancel: Cancel) -> str:
-        from ko_tui.backend.model.names.lookup import find_endpoint  # loads the backend
-
         return f"{find_endpoint(session, key, '').switch} /{key}".strip()
 
     jump = partial(screen.call_next, screen.navigator.jump, "flows")
@@ -174,9 +167,6 @@ def logs_action(screen: BaseScreen, text: str, subject: str, port: str = "") -> 
 
 def rows_of(kind: str, path: str) -> str:
     """Return the filter of Pods that lists an object or its pods; "" for a kind that has no rows."""
-    from ko_tui.ovn.packet import split_port  # not before the first paint
-    from ko_tui.screens.pods.filter import PodFilter
-
     namespace, _, name = path.rpartition("/")
     filters = {
         "Node": PodFilter(node=name),

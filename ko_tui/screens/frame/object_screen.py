@@ -1,8 +1,6 @@
 """The view of an object: its checks, its neighbours, its fields, and the messages that name it."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, ClassVar, cast
+from typing import ClassVar, cast
 
 from msgspec.structs import replace
 
@@ -22,9 +20,7 @@ from ko_tui.screens.frame.text import FIND
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.screens.frame.links import ObjectLookup
 
 
 class ObjectScreen(OutputScreen):

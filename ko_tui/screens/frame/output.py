@@ -1,8 +1,6 @@
 """The output of a command, as a shell shows it. The menu of a line has the objects that it names."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from msgspec.structs import replace
 
@@ -16,12 +14,10 @@ from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.command_line.query_parser import ParsedCommand
-    from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.command_line.query_parser import ParsedCommand
+lazy from ko_tui.screens.frame.links import ObjectLookup
 
 STREAM_SECONDS = 1.0
 

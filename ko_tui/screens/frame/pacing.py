@@ -4,15 +4,9 @@ An idle screen makes at most 60 execs a minute; ``status/schedule.py`` has the r
 Screens whose every refresh costs an exec or a request make at most 12, with ``ContentScreen.idle_interval``.
 """
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from ko_tui.util.clock import now
-
-if TYPE_CHECKING:
-    from ko_tui.screens.frame.content import ContentScreen
-    from ko_tui.screens.frame.worker import WorkerScreen
+lazy from ko_tui.screens.frame.content import ContentScreen
+lazy from ko_tui.screens.frame.worker import WorkerScreen
 
 IDLE_AFTER_SECONDS = 30.0  # without a key
 

@@ -1,7 +1,5 @@
 """The menu of a whole screen: its signs, and every action that works there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 

@@ -1,16 +1,10 @@
 """Run the query of a command for a screen, so that both give the same answer."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.backend.model.doubts import doubts_among
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.frame.worker import WorkerScreen
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.screens.frame.worker import WorkerScreen
 
 
 class TaskFrontend(Frontend):

@@ -1,7 +1,5 @@
 """Base classes for screens with one table, with or without a pane of details."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from textual.widget import Widget

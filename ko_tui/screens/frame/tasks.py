@@ -1,22 +1,18 @@
 """Background tasks of a screen, and the messages that their threads send. Threads never touch widgets."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from textual.message import Message
 
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_, tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.extended_wait import ExtendedWait
-    from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.access.extended_wait import ExtendedWait
+lazy from ko_tui.backend.access.source import Cancel
 
 TYPING_PAUSE = 0.2  # seconds without a key before typed text is looked up in the cluster
 _DEFAULT_SWITCH_INTERVAL = sys.getswitchinterval()
@@ -84,8 +80,8 @@ class BackgroundTask:
     has_partial_result: bool = False
     activity: str = ""  # the text of its lasting steps
     caveats: list[str] | None = None  # set by the thread, if the result replaces those of the screen
-    cancel: Cancel | None = None  # set by the thread
-    wait: ExtendedWait | None = None  # set by the thread, if the task waits longer
+    cancel: "Cancel | None" = None  # set by the thread
+    wait: "ExtendedWait | None" = None  # set by the thread, if the task waits longer
     done: threading.Event = field(default_factory=threading.Event)
 
     @property
@@ -116,8 +112,6 @@ class BackgroundTask:
 
 def new_cancel() -> Cancel:
     """Return a new cancellation token."""
-    from ko_tui.backend.access.source import Cancel  # the first paint must not wait for the backend
-
     return Cancel()
 
 

@@ -1,7 +1,5 @@
 """Screens that show a fixed text, such as raw output or shell commands."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import ClassVar
 
@@ -17,6 +15,7 @@ from ko_tui.widgets.menu import Action, Menu, command_actions
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
+lazy from ko_tui.screens.frame.named_objects import open_line_menu
 
 FIND = Command("text.filter", Shortcut.FILTER, N_("Find a text"), N_("/find"), action="filter")
 MAX_FACT_CHARACTERS = 10_000
@@ -48,8 +47,6 @@ class TextScreen(BaseScreen):
         self.is_prose = bool(lines)
 
     def activate_line(self) -> None:
-        from ko_tui.screens.frame.named_objects import open_line_menu  # not before the first paint
-
         open_line_menu(self, is_prose=self.is_prose)
 
     def row_menu(self) -> Menu | None:

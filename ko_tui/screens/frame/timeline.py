@@ -1,7 +1,5 @@
 """The table of the history screens."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ko_tui.render.columns import Column

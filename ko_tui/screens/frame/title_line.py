@@ -1,9 +1,5 @@
 """The title line of a screen: where the user is, and how current the content is."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Piece, cut
 from ko_tui.screens.frame.age import age_piece, content_time, is_old
@@ -11,9 +7,7 @@ from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.bars import CrumbBar, age_text
 from ko_tui.widgets.commands import BY_MODE
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.connection import Cluster
 
 TICK_SECONDS = 5.0  # between updates of the age
 MAX_FILTER_CELLS = 24

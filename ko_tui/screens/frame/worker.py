@@ -1,12 +1,10 @@
 """The screen class that runs backend calls in threads."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from ko_tui.screens.frame.notices import Notices
 from ko_tui.screens.frame.tasks import (
@@ -24,14 +22,16 @@ from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.login import retry_login
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.textual_compat import CompatScreen
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.errors import KoError
-    from ko_tui.render.lines import Line
-    from ko_tui.screens.frame.app.session_holder import SessionHolder
-    from ko_tui.screens.frame.app.state import AppState
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.extended_wait import ExtendedWait, waiting_longer
+lazy from ko_tui.backend.access.priority import foreground
+lazy from ko_tui.backend.access.progress import tracking
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.model.crashes import collecting_crashes
+lazy from ko_tui.errors import KoError
+lazy from ko_tui.render.lines import Line
+lazy from ko_tui.screens.frame.app.session_holder import SessionHolder
+lazy from ko_tui.screens.frame.app.state import AppState
 
 SLOW_POD = N_("A pod is slow. Waiting up to 2 minutes; press Esc to continue without it.")
 _task_ids = itertools.count(1)
@@ -40,8 +40,6 @@ _task_ids = itertools.count(1)
 def _ask[T](
     session: Cluster, task: BackgroundTask, function: Callable[[Cluster, Cancel], T], cancel: Cancel
 ) -> T:
-    from ko_tui.backend.access.extended_wait import ExtendedWait, waiting_longer  # not before the first paint
-
     if task.cleans_up:
         return function(session, cancel)
     if task.waits_longer:
@@ -148,10 +146,6 @@ class WorkerScreen(CompatScreen):
         progress_delay: float,
     ) -> None:
         # The first paint must not wait for the backend.
-        from ko_tui.backend.access.priority import foreground
-        from ko_tui.backend.access.progress import tracking
-        from ko_tui.backend.model.crashes import collecting_crashes
-
         def show(text: str) -> None:
             self.post_message(Activity(task.topic, task.id, text))
 

@@ -1,11 +1,8 @@
 """The columns of the Pods screen."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
 from ko_tui.render.columns import Column, node_column
@@ -13,11 +10,10 @@ from ko_tui.render.endpoint import state_piece, state_rank
 from ko_tui.render.lines import Piece, Tone
 from ko_tui.screens.pods.filter import SHORT_KINDS
 from ko_tui.texts.i18n import N_
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.commands.pod_states.cells import PodCells
-    from ko_tui.backend.model.finding import Finding
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.commands.pod_states.cells import PodCells
+lazy from ko_tui.backend.model.finding import Finding
+lazy from ko_tui.render.pod_cells import cell_piece, cell_rank
 
 _HEALTHY_PHASES = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})
 _AFTER_ALL_ADDRESSES = (9, 0)
@@ -69,15 +65,11 @@ def cell_of(state: PodCells | None, name: str) -> Piece:
     """Return the short form of a cell; it is empty for a row without cells."""
     if state is None or not state.cells:
         return "", ""
-    from ko_tui.render.pod_cells import cell_piece  # not before the first paint
-
     return cell_piece(state, name)
 
 
 def _cell_column(states: Mapping[str, PodCells], name: str) -> Column[Endpoint]:
     def rank(row: Endpoint) -> int:
-        from ko_tui.render.pod_cells import cell_rank  # as above
-
         return cell_rank(states.get(row.key), name)
 
     def policies(row: Endpoint) -> str:

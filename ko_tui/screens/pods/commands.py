@@ -1,17 +1,12 @@
 """The commands that act on the selected endpoint of the Pods screen."""
 
-from __future__ import annotations
-
 import shlex
-from typing import TYPE_CHECKING
 
 from ko_tui.screens.frame.links import object_of_endpoint
 from ko_tui.screens.frame.table import TableScreen
 from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
 
 
 class EndpointCommands:

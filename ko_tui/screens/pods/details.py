@@ -1,10 +1,7 @@
 """The details of an endpoint, for its menu and for the pane below the list."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from textual.timer import Timer
 
@@ -15,13 +12,13 @@ from ko_tui.render.lines import Line, text_lines
 from ko_tui.screens.frame.worker import WorkerScreen
 from ko_tui.screens.pods.section import Section
 from ko_tui.texts.i18n import N_, tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.pod_states.cells import PodCells
-    from ko_tui.backend.network.services.related_objects import RelatedObject
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.commands.pod_states.cells import PodCells
+lazy from ko_tui.backend.network.services.related_objects import RelatedObject
+lazy from ko_tui.render.pod_cells import cell_lines
+lazy from ko_tui.screens.pods.queries import read_section
 
 REST_SECONDS = 0.2  # that the cursor stays on a row before its details are read
 SECTIONS = {
@@ -88,8 +85,6 @@ class EndpointDetails:
         self, endpoint: Endpoint, state: PodCells | None, width: int, *, is_menu: bool = False
     ) -> list[Line]:
         """Return all facts of an endpoint. A menu has the related objects among its actions instead."""
-        from ko_tui.render.pod_cells import cell_lines  # not before the first paint
-
         lines: list[Line] = [[state_piece(state.state)]] if state else []
         lines += endpoint_lines(endpoint, width)
         waiting = Section([[(f"{tr('loading')}{glyphs().ellipsis}", "dim")]])
@@ -111,6 +106,4 @@ def sections_of(endpoint: Endpoint) -> list[str]:
 
 
 def _read_section(section: str, endpoint: Endpoint, session: Cluster, _cancel: Cancel) -> Section:
-    from ko_tui.screens.pods.queries import read_section  # loads the backend
-
     return read_section(section, endpoint, session)

@@ -1,26 +1,21 @@
 """The filter of the Pods screen: its syntax, and how it is applied to the table."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace  # noqa: TID251  # msgspec is loaded after the first paint
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.ovn.addresses import canonical_address
 from ko_tui.texts.i18n import tr
 from ko_tui.util.filters import REGEX_SIGN, read_filter
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.pod_states.cells import PodCells
-    from ko_tui.screens.frame.table import TableScreen
-    from ko_tui.screens.pods.queries import ClosestRows
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.commands.pod_states.cells import PodCells
+lazy from ko_tui.screens.frame.table import TableScreen
+lazy from ko_tui.screens.pods.queries import ClosestRows, find_closest_rows, select_uids
 
 SHORT_KINDS = {  # the KIND column and the value of -k, by the kind of an endpoint
     "pod": "pod",
@@ -162,8 +157,6 @@ class PodTableFilter:
             return
 
         def select(session: Cluster, cancel: Cancel) -> frozenset[str]:
-            from ko_tui.screens.pods.queries import select_uids  # loads the backend
-
             return select_uids(selector, session, cancel)
 
         def selected(uids: frozenset[str]) -> None:
@@ -184,8 +177,6 @@ class PodTableFilter:
         rows = list(self._screen.table.rows)
 
         def find(session: Cluster, cancel: Cancel) -> ClosestRows:
-            from ko_tui.screens.pods.queries import find_closest_rows  # loads the backend
-
             return find_closest_rows(row_texts, rows, text, session, cancel)
 
         self._screen.run_task("closest", find, self._show_closest)

@@ -1,23 +1,20 @@
 """The groups of the Pods screen: their members, their texts, and which of their rows are listed."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
 from ko_tui.render.endpoint import state_piece, state_rank
 from ko_tui.render.lines import Piece
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.kinds.subnets import Subnet
-    from ko_tui.backend.commands.pod_states.cells import Cell, PodCells
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.kinds.subnets import Subnet
+lazy from ko_tui.backend.commands.pod_states.cells import Cell, PodCells
+lazy from ko_tui.backend.commands.pods.groups import count_pods, group_key
+lazy from ko_tui.render.pod_cells import sum_piece
 
 GroupKey = tuple[str, ...]
 MAX_PEEKED = 5  # rows with a problem that are listed below a group without room
@@ -38,9 +35,9 @@ class PodGroup:
 
     by: str
     key: GroupKey
-    members: list[Endpoint]
-    states: Mapping[str, PodCells]
-    subnet: Subnet | None = None
+    members: "list[Endpoint]"
+    states: "Mapping[str, PodCells]"
+    subnet: "Subnet | None" = None
     children: list[PodGroup] = field(default_factory=list)
     is_open: bool = False
 
@@ -73,8 +70,6 @@ class PodGroup:
 
     @cached_property
     def sums(self) -> dict[str, Piece]:
-        from ko_tui.render.pod_cells import sum_piece  # not before the first paint
-
         return {name: sum_piece(cells) for name, cells in self.cells.items()}
 
     @cached_property
@@ -95,8 +90,6 @@ class PodGroup:
 
     @cached_property
     def size(self) -> str:
-        from ko_tui.backend.commands.pods.groups import count_pods  # as above
-
         if not self.key[-1]:
             return plural(len(self.members), "{count} item", "{count:,} items")
         return plural(count_pods(self.members), "{count:,} pod", "{count:,} pods")
@@ -125,8 +118,6 @@ def make_groups(
     with_empty: bool,
 ) -> list[PodGroup]:
     """Return the groups of some rows, those with a problem first. ``with_empty`` adds the subnets without any."""
-    from ko_tui.backend.commands.pods.groups import group_key  # not before the first paint
-
     members: dict[GroupKey, list[Endpoint]] = {}
     for row in rows:
         members.setdefault(group_key(row, by), []).append(row)

@@ -1,11 +1,8 @@
 """The menus of the Pods screen: that of an endpoint, and that of a group."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.endpoints import has_own_port
 from ko_tui.backend.model.names.lookup import first_port
@@ -19,13 +16,11 @@ from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.pods.rows import group_lines
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.menu import Action, ActionGroup, Menu, command_actions
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.commands.pod_states.cells import PodCells
-    from ko_tui.screens.frame.base import BaseScreen
-    from ko_tui.screens.pods.details import EndpointDetails
-    from ko_tui.screens.pods.groups import PodGroup
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.commands.pod_states.cells import PodCells
+lazy from ko_tui.screens.frame.base import BaseScreen
+lazy from ko_tui.screens.pods.details import EndpointDetails
+lazy from ko_tui.screens.pods.groups import PodGroup
 
 _TARGETS = {
     "gateway": N_("Trace to its gateway"),

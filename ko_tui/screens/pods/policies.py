@@ -1,10 +1,8 @@
 """Network policies and security groups: which pods each selects, and what it allows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual.widget import Widget
 
@@ -22,10 +20,8 @@ from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.menu import Action, ActionGroup, Menu
 from ko_tui.widgets.side_pane import SidePane
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
 
 
 class PoliciesScreen(DetailsScreen["Owner"]):

@@ -3,11 +3,9 @@
 Importing this module loads the backend, so the screen imports it after the first paint.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from rapidfuzz import fuzz, process
 
@@ -30,10 +28,8 @@ from ko_tui.screens.frame.tasks import TYPING_PAUSE
 from ko_tui.screens.pods.section import Section
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
 
 MIN_SIMILARITY = 62  # of 100, for a row to be offered as the closest match
 MAX_SIMILAR_ROWS = 200

@@ -1,10 +1,7 @@
 """The lines of the Pods table, and the facts of a group."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import takewhile
-from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
@@ -16,10 +13,9 @@ from ko_tui.render.lines import Line, Piece, cut, cut_line, padded, plain
 from ko_tui.screens.pods.columns import cell_of, phase_of
 from ko_tui.screens.pods.groups import PodGroup
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.commands.pod_states.cells import PodCells
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.commands.pod_states.cells import PodCells
+lazy from ko_tui.render.pod_cells import brief_state, sum_sentence
 
 MARGIN = 2  # cells for the sign of a row
 MIN_CAUSE = 12  # cells
@@ -79,8 +75,6 @@ def _filled(line: Line, width: int) -> list[Piece]:
 def _state_in_words(end: Endpoint, state: PodCells | None, width: int) -> Piece:
     """Return what was found for an endpoint. Without a problem or a port to check, return what it is instead."""
     if state and (state.cells or state.state.severity not in ("ok", "skipped")):
-        from ko_tui.render.pod_cells import brief_state  # not before the first paint
-
         return brief_state(state, width, is_pod=end.kind not in ("service", "node"))
     if end.kind == "service":
         return " ".join(port.partition(" ")[0] for port in end.ports), "dim"
@@ -108,8 +102,6 @@ def _label(group: PodGroup, width: int) -> Line:
 
 def group_lines(group: PodGroup) -> list[Line]:
     """Return the facts and the cause of a group, and how many members have each outcome in each cell."""
-    from ko_tui.render.pod_cells import sum_sentence  # not before the first paint
-
     sums = ((CELL_TITLES[name], sum_sentence(cells)) for name, cells in group.cells.items())
     return [
         _spaced([*group.facts(brief=False), group.cause]),

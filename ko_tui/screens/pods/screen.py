@@ -1,11 +1,9 @@
 """The Pods screen: pods, VMs, attachment NICs, nodes and Services, with the state of their network."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple
 
 from textual.timer import Timer
 from textual.widget import Widget
@@ -34,15 +32,18 @@ from ko_tui.widgets.menu import Action, Menu
 from ko_tui.widgets.panel import Group, ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.cluster.inventory import Inventory
-    from ko_tui.backend.access.kinds.subnets import Subnet
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.pod_states.cells import PodCells
-    from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.cluster.inventory import Inventory, describe_incomplete
+lazy from ko_tui.backend.access.kinds.subnets import Subnet
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.commands.pod_states.cells import PodCells
+lazy from ko_tui.backend.commands.pods.groups import common_group, may_share_cause
+lazy from ko_tui.backend.model.vms.endpoints import with_guests
+lazy from ko_tui.render.pod_cells import legend
+lazy from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.screens.pods.menus import endpoint_menu, group_menu
+lazy from ko_tui.screens.pods.queries import subnets_by_name
 
 HEADINGS = {
     "": N_("Pods, nodes and Services"),
@@ -60,8 +61,8 @@ GROWTH_FACTOR = 8  # and again whenever it is this many times longer, since show
 class PodListing(NamedTuple):
     """An inventory, its rows, the searchable text of each, and a warning if the inventory is incomplete."""
 
-    inventory: Inventory
-    rows: Sequence[Endpoint]
+    inventory: "Inventory"
+    rows: "Sequence[Endpoint]"
     row_texts: list[str]
     warning: str = ""
 
@@ -174,9 +175,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.updates.stop()
 
     def fetch(self, session: Cluster, cancel: Cancel, *, fresh: bool) -> PodListing:
-        from ko_tui.backend.access.cluster.inventory import describe_incomplete  # after the first paint
-        from ko_tui.backend.model.vms.endpoints import with_guests
-
         is_first = self.inventory is None
         rows_to_show = FIRST_ROWS
 
@@ -273,9 +271,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def _summarize(self) -> None:
         """Put the number of problems, what they have in common, and the legend into the border."""
-        from ko_tui.backend.commands.pods.groups import common_group, may_share_cause  # after the first paint
-        from ko_tui.render.pod_cells import legend
-
         table = self.table
         keys = {key for key, state in self.states.items() if state.has_problem}
         if keys and table.narrowed:
@@ -352,8 +347,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def _read_subnets(self) -> None:
         def read(session: Cluster, _cancel: Cancel) -> dict[str, Subnet]:
-            from ko_tui.screens.pods.queries import subnets_by_name  # loads the backend
-
             return subnets_by_name(session)
 
         def show(subnets: dict[str, Subnet]) -> None:
@@ -403,8 +396,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def row_menu(self) -> Menu | None:
         if self.table.entry is None:
             return None
-        from ko_tui.screens.pods.menus import endpoint_menu, group_menu  # loads the backend
-
         entry = self.table.entry
         if isinstance(entry, PodGroup):
             return self.with_table_actions(group_menu(self, entry))

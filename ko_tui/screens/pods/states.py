@@ -1,12 +1,9 @@
 """Keeping the network state of every endpoint current on the Pods screen."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING
 
 from textual.timer import Timer
 
@@ -19,14 +16,14 @@ from ko_tui.screens.frame.tasks import short_switch_interval
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_text
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.pod_states.cells import PodCells
-    from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
-    from ko_tui.backend.commands.pod_states.visible_rows import VisibleRows
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.priority import foreground
+lazy from ko_tui.backend.access.source import Cancel, UnauthorizedError
+lazy from ko_tui.backend.commands.pod_states.cells import PodCells, with_age
+lazy from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
+lazy from ko_tui.backend.commands.pod_states.visible_rows import VisibleRows
+lazy from ko_tui.backend.commands.status.connection_cache import are_outdated
 
 # The parts that decide a state, in the order of their first reading, with the seconds between two readings.
 INTERVALS = {"visible": 0.5, "ports": 0.5, "findings": 10.0, "connections": 1.0}
@@ -105,10 +102,6 @@ class StateReader:
         self, part: str, visible: Sequence[Endpoint], session: Cluster, cancel: Cancel
     ) -> None:
         # Not before the first paint.
-        from ko_tui.backend.access.priority import foreground
-        from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
-        from ko_tui.backend.commands.pod_states.visible_rows import VisibleRows
-
         survey = self.survey = self.survey or PodSurvey()
         rows = self._visible_rows = self._visible_rows or VisibleRows(session, survey)
         stages = {
@@ -128,8 +121,6 @@ class StateReader:
         self._waiting[part] = self._screen.set_timer(seconds, partial(self.read, part))
 
     def _failed(self, part: str, error: KoError) -> None:
-        from ko_tui.backend.access.source import UnauthorizedError  # not before the first paint
-
         lacks_login = isinstance(error, UnauthorizedError)
         if lacks_login:
             self._screen.error_banner.show(error)
@@ -137,8 +128,6 @@ class StateReader:
 
     def _reload_after_login(self) -> None:
         """Load the screen again if it still shows a failed login, which a watch may have met alone."""
-        from ko_tui.backend.access.source import UnauthorizedError  # as above
-
         shows_failure = isinstance(self._screen.error_banner.error, UnauthorizedError)
         if shows_failure and now() - self._reloaded_at > RELOAD_SECONDS:
             self._reloaded_at = now()
@@ -188,15 +177,11 @@ class StateReader:
         """Return whether a change in the cluster has not been traced for a while."""
         if self.survey is None or self._screen.session is None:
             return False
-        from ko_tui.backend.commands.status.connection_cache import are_outdated  # as above
-
         if not are_outdated(self._screen.session):
             return False
         return now() - self.survey.read_at.get("connections", inf) > OUTDATED_SECONDS
 
     def _show(self) -> None:
-        from ko_tui.backend.commands.pod_states.cells import with_age  # as above
-
         states = with_age(self._states, self._age) if self._age else self._states
         self._show_states(states | self._visible_rows.cells() if self._visible_rows else states)
 

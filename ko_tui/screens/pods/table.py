@@ -1,10 +1,7 @@
 """The table of the Pods screen: its rows, alone or in groups."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
 from ko_tui.render.cells import CellWriter
@@ -18,11 +15,10 @@ from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.filters import Filter
 from ko_tui.widgets.line_table import SAMPLE_ROWS
 from ko_tui.widgets.live_table import LiveTable
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.kinds.subnets import Subnet
-    from ko_tui.backend.commands.pod_states.cells import PodCells
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.cluster.inventory import object_id
+lazy from ko_tui.backend.access.kinds.subnets import Subnet
+lazy from ko_tui.backend.commands.pod_states.cells import PodCells
 
 REGROUP_SECONDS = 3.0  # until the groups of a long list follow its changes
 _KIND_ORDER = {"node": 1, "service": 2}  # pods come first
@@ -223,6 +219,4 @@ def _api_server_order(endpoint: Endpoint) -> tuple[int, str]:
 
 
 def _object_id(endpoint: Endpoint) -> str:
-    from ko_tui.backend.access.cluster.inventory import object_id  # not before the first paint
-
     return object_id(endpoint)

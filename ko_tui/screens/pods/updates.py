@@ -1,11 +1,8 @@
 """Live updates of the Pods screen, from watches on the API server."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 from textual.message import Message
@@ -15,13 +12,13 @@ from ko_tui.screens.frame.base import BaseScreen
 from ko_tui.screens.frame.tasks import cancel_in_background, new_cancel
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.cluster.inventory import Inventory
-    from ko_tui.backend.access.cluster.inventory_updates import InventoryEvent
-    from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.cluster.inventory import Inventory
+lazy from ko_tui.backend.access.cluster.inventory_updates import InventoryEvent
+lazy from ko_tui.backend.access.cluster.question import question
+lazy from ko_tui.backend.access.source import Cancel, UnauthorizedError
+lazy from ko_tui.backend.model.vms.endpoints import with_guests
 
 
 class ConnectionLostError(KoError):
@@ -34,8 +31,8 @@ class ConnectionLostError(KoError):
 class InventoryChanged(Message):
     """An event of the watched inventory. ``cancel`` identifies the thread that sent it."""
 
-    cancel: Cancel
-    event: InventoryEvent
+    cancel: "Cancel"
+    event: "InventoryEvent"
 
 
 class InventoryUpdates:
@@ -106,10 +103,6 @@ class InventoryUpdates:
         self._screen.error_banner.show(error, retry_in=max(1, round(event.retry)))
 
     def _watch_refused(self, event: InventoryEvent) -> None:
-        from ko_tui.backend.access.source import (
-            UnauthorizedError,
-        )  # the first paint must not wait for the backend
-
         kind = event.what
         reason = self.unwatched[kind] = event.error.what if event.error is not None else ""
         if isinstance(event.error, UnauthorizedError):
@@ -123,9 +116,6 @@ class InventoryUpdates:
 
 
 def _with_guests(session: Cluster, event: InventoryEvent) -> InventoryEvent:
-    from ko_tui.backend.access.cluster.question import question  # after the first paint
-    from ko_tui.backend.model.vms.endpoints import with_guests
-
     with question():
         objects = {key: tuple(with_guests(session, rows)) for key, rows in event.objects.items()}
     return replace(event, objects=objects)

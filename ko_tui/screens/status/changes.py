@@ -1,10 +1,8 @@
 """The list of all changes: what changed in the network, and who changed it."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual.widget import Widget
 
@@ -26,11 +24,9 @@ from ko_tui.widgets.commands import Command
 from ko_tui.widgets.menu import Menu
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.ovn.explain.changes.northbound import ObjectChange
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.ovn.explain.changes.northbound import ObjectChange
 
 RELOAD_SECONDS = 5.0  # the age from which the list is read again when it is opened
 HEADING = N_("Changes, newest first")

@@ -1,10 +1,8 @@
 """The list of all drops: the drop counters of all nodes, read every few seconds while it is in front."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual.widget import Widget
 
@@ -34,10 +32,8 @@ from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.menu import Action, Menu
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
 
 FIRST_SECONDS = 2.0  # until the second reading, which is the first with rates
 REFRESH_SECONDS = 5  # between two readings

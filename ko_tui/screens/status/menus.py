@@ -1,10 +1,7 @@
 """The menus of the Status screen: of a problem, a part of the cluster, a drop, and a changed object."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.components import ALL_COMPONENTS
 from ko_tui.backend.access.kinds.registry import KINDS
@@ -34,11 +31,10 @@ from ko_tui.screens.registry import make_screen
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.menu import Action, ActionGroup, Menu, command_actions
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.backend.commands.status.model import Health
-    from ko_tui.backend.network.control_plane.workloads import ComponentHealth
-    from ko_tui.ovn.explain.changes.northbound import ObjectChange
+lazy from ko_tui.backend.commands.status.model import Health
+lazy from ko_tui.backend.network.control_plane.workloads import ComponentHealth
+lazy from ko_tui.ovn.explain.changes.northbound import ObjectChange
+lazy from ko_tui.screens.status.drops import drop_menu
 
 TABLES = "status -o wide"
 _OPENING = {  # by the first word of the command of a problem
@@ -64,8 +60,6 @@ def item_menu(screen: BaseScreen, model: StatusModel, item: StatusItem) -> Menu:
     if item.changes:
         return _change_menu(screen, item.changes, overview.time)
     if item.drops:
-        from ko_tui.screens.status.drops import drop_menu  # only a drop needs its parsers
-
         menu = drop_menu(screen, item.drops)
         on_node = Action(tr("List the drops of its node"), partial(_push, screen, "drops", item.drops))
         return menu._replace(actions=[*menu.actions, on_node, _list_action(screen, "drops")])

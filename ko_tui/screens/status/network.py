@@ -1,9 +1,7 @@
 """The tree of all VPCs and subnets, as the Status screen has read them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual.widget import Widget
 
@@ -18,9 +16,7 @@ from ko_tui.widgets.block_list import BlockList
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.menu import Menu, command_actions
 from ko_tui.widgets.panel import ListPanel
-
-if TYPE_CHECKING:
-    from ko_tui.render.status.network import NetworkTree
+lazy from ko_tui.render.status.network import NetworkTree
 
 
 class NetworkScreen(BaseScreen):

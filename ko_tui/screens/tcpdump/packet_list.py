@@ -1,7 +1,5 @@
 """The list of captured packets, filled from the thread of a capture."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 

@@ -1,10 +1,8 @@
 """The Capture screen: packets of pods, VMs and nodes, decoded as they arrive."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from textual.containers import Grid
 from textual.widget import Widget
@@ -36,14 +34,12 @@ from ko_tui.widgets.menu import Action, Menu, command_actions
 from ko_tui.widgets.panel import ListPanel, Panel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.text_view import TextView
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.inventory import Inventory
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.model.packets.decode import EndpointPacket
-    from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
-    from ko_tui.screens.frame.tasks import BackgroundTask
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.inventory import Inventory
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.model.packets.decode import EndpointPacket
+lazy from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
+lazy from ko_tui.screens.frame.tasks import BackgroundTask
 
 FLUSH_SECONDS = 0.1  # packets are shown in batches, so that a flood leaves time for keys and painting
 FIELDS = (  # name, label, hint, default

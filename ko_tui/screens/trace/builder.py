@@ -1,11 +1,9 @@
 """The trace form: source, destination, protocol and port, with a preview of the packet."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from msgspec.structs import replace
 from textual.containers import Container, Vertical
@@ -37,14 +35,12 @@ from ko_tui.widgets.form import Field, FieldInput
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.side_pane import SidePane
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.inventory import Inventory
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.connection.model import Connection
-    from ko_tui.backend.paths.trace.model import TracePlan
-    from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.inventory import Inventory
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.trace.model import TracePlan
+lazy from ko_tui.screens.frame.endpoint_matcher import EndpointMatcher
 
 EMPTY_FORM_HINT = N_("Type a pod, node or address. The verdict appears here.")
 NO_DESTINATION_HINT = N_("Type a pod, Service, node or address, or choose a destination with ↓ and Enter.")

@@ -1,10 +1,7 @@
 """The rows below the fields of the trace form: destinations, actions, earlier traces and endpoints."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.trace.targets import API_NAMES, usual_targets
 from ko_tui.screens.frame.form import FormScreen
@@ -14,13 +11,11 @@ from ko_tui.screens.trace.packet_form import PacketForm
 from ko_tui.screens.trace.recent import recent_traces, recorded_traces
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.choice_list import ChoiceItem, matches_title
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.trace.tried_destinations import TriedDestination
-    from ko_tui.backend.paths.trace.request import TraceRequest
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.commands.trace.tried_destinations import TriedDestination, tried_destinations
+lazy from ko_tui.backend.paths.trace.request import TraceRequest
 
 MAX_TRIED = 10
 _TITLES = {"gateway": N_("Gateway"), "dns": "DNS", "api": N_("API server"), "outside": N_("External address")}
@@ -138,8 +133,6 @@ class FormChoices:
 
 
 def _read_tried(source: Endpoint, session: Cluster, _cancel: Cancel) -> list[TriedDestination]:
-    from ko_tui.backend.commands.trace.tried_destinations import tried_destinations  # loads many parsers
-
     return tried_destinations(session, source)
 
 

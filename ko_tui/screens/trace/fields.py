@@ -1,7 +1,5 @@
 """The fields of the trace form, and the conversion between their values and a request."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct

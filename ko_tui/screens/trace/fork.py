@@ -1,7 +1,5 @@
 """The screen with two traces side by side, opened where they diverge."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from math import inf
 from typing import ClassVar, NamedTuple

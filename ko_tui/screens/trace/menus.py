@@ -1,11 +1,8 @@
 """The menus of the trace screen: that of the verdict, and one for each kind of row on the path."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.paths.connection.reply import can_trace_reply
 from ko_tui.ovn.explain.catalogue import meaning_of
@@ -30,14 +27,12 @@ from ko_tui.texts.i18n import tr
 from ko_tui.widgets.action_groups import FIRST_ACTIONS
 from ko_tui.widgets.menu import Action, ActionGroup, Menu, command_actions
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.endpoints import Endpoint
-    from ko_tui.ovn.explain.model import ExplainedStage
-    from ko_tui.screens.trace.rivals import StageRivals
-    from ko_tui.screens.trace.stepping import Stepper
-    from ko_tui.screens.trace.verdict import VerdictScreen
-    from ko_tui.widgets.trace_view import TraceView
+lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.ovn.explain.model import ExplainedStage
+lazy from ko_tui.screens.trace.rivals import StageRivals
+lazy from ko_tui.screens.trace.stepping import Stepper
+lazy from ko_tui.screens.trace.verdict import VerdictScreen
+lazy from ko_tui.widgets.trace_view import TraceView
 
 _FIRST_ACTIONS = FIRST_ACTIONS - 1  # of a row, before the way to the verdict: that must be in sight
 

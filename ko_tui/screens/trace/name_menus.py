@@ -1,11 +1,8 @@
 """The cards of the names in the flow of the selected stage."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.ovn.explain.trace.rail import RailRow
 from ko_tui.render.trace.name_card import StageName
@@ -16,12 +13,10 @@ from ko_tui.screens.frame.object_menu import object_row
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.menu import Action, ActionGroup, Menu
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.flow_names import FlowName
-    from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.screens.frame.base import BaseScreen
-    from ko_tui.widgets.trace_view import TraceView
+lazy from ko_tui.ovn.explain.flow_names import FlowName
+lazy from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.screens.frame.base import BaseScreen
+lazy from ko_tui.widgets.trace_view import TraceView
 
 
 class NameMenus:

@@ -1,7 +1,5 @@
 """The commands of the trace screen that apply to the packet as a whole, not to a stage."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.paths.connection.data import Path

@@ -1,9 +1,6 @@
 """The fields of the trace form as a whole: what they hold, their defaults, and the request that they describe."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping
-from typing import TYPE_CHECKING
 
 from textual.containers import Grid
 
@@ -26,9 +23,7 @@ from ko_tui.screens.trace.fields import (
     values_of,
 )
 from ko_tui.widgets.form import Field, FieldInput
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.request import TraceRequest
+lazy from ko_tui.backend.paths.trace.request import TraceRequest
 
 _NOT_GIVEN = dict.fromkeys(TRANSPORT_FIELDS, "")
 

@@ -1,12 +1,10 @@
 """The preview of the packet in the trace form, updated on every change of a field."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
+lazy from textual.timer import Timer
 
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.commands.query import Frontend
@@ -19,17 +17,13 @@ from ko_tui.render.trace.plan import plan_lines, problem_lines, waiting_lines
 from ko_tui.render.trace.preview import preview_lines
 from ko_tui.texts.i18n import tr
 from ko_tui.widgets.shortcuts import Shortcut
-
-if TYPE_CHECKING:
-    from textual.timer import Timer
-
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.connection.model import Connection
-    from ko_tui.backend.paths.trace.model import TracePlan
-    from ko_tui.backend.paths.trace.request import TraceRequest
-    from ko_tui.errors import KoError
-    from ko_tui.screens.frame.form import FormScreen
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.trace.model import TracePlan
+lazy from ko_tui.backend.paths.trace.request import TraceRequest
+lazy from ko_tui.errors import KoError
+lazy from ko_tui.screens.frame.form import FormScreen
 
 PAUSE_SECONDS = 0.25  # without typing, before endpoints are looked up in a live cluster
 TOPIC = "plan"
@@ -39,9 +33,9 @@ type Tracer = Callable[[Cluster, TracePlan, Cancel], Connection]
 class Preview(Struct, frozen=True):
     """A plan, the pods behind its Service, and its trace if that needs no request to the cluster."""
 
-    plan: TracePlan
+    plan: "TracePlan"
     backends: Sequence[str]
-    result: Connection | None
+    result: "Connection | None"
 
 
 class Previewer:

@@ -1,10 +1,7 @@
 """The commands of the trace screen that add real packets to its result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -14,12 +11,13 @@ from ko_tui.backend.commands.trace.recent_changes import with_changes
 from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.connection.model import Connection
-    from ko_tui.screens.trace.verdict import VerdictScreen
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.commands.follow.packets import follow
+lazy from ko_tui.backend.commands.trace import captures
+lazy from ko_tui.backend.commands.trace.probe import with_probe
+lazy from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.screens.trace.verdict import VerdictScreen
 
 TOPIC = "packets"
 
@@ -60,8 +58,6 @@ class RealPackets:
         screen = self._screen
 
         def probe(session: Cluster, cancel: Cancel) -> Connection:
-            from ko_tui.backend.commands.trace.probe import with_probe  # loads the parsers of a kernel
-
             probed = with_probe(
                 session, traced, cancel, lambda failed: screen.report_progress(cancel, failed)
             )
@@ -74,9 +70,6 @@ class RealPackets:
         shown = screen.result if screen.result.attempt else traced
 
         def count(session: Cluster, cancel: Cancel) -> Connection:
-            from ko_tui.backend.commands.follow.packets import follow  # loads the diagnosis of captures
-            from ko_tui.backend.commands.trace import captures
-
             if record := recorded_packets(session, traced.plan).capture:
                 return captures.with_recorded_capture(shown, record)
             paths = follow(

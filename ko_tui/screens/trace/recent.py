@@ -1,9 +1,7 @@
 """The history of traced packets, kept for each cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ko_tui.backend.access.recorded import RecordedConnection
 from ko_tui.backend.model.outcome import Outcome
@@ -15,9 +13,7 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_text
 from ko_tui.widgets.choice_list import ChoiceItem
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.trace.request import TraceRequest
+lazy from ko_tui.backend.paths.trace.request import TraceRequest
 
 MAX_LISTED = 100
 LINE_WIDTH = 41  # cells that align most traces

@@ -1,11 +1,9 @@
 """The trace screen: the verdict on a packet, and its stages in the logical flows."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from msgspec.structs import replace
 from textual.widget import Widget
@@ -46,14 +44,12 @@ from ko_tui.widgets.menu import Action, Menu, command_actions
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.shortcuts import Shortcut
 from ko_tui.widgets.trace_view import TraceView
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.connection.model import Connection
-    from ko_tui.backend.paths.trace.ofproto_model import TableLookup
-    from ko_tui.ovn.object_ref import ObjectRef
-    from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.trace.ofproto_model import TableLookup
+lazy from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.screens.frame.links import ObjectLookup
 
 
 class TraceScreen(VerdictScreen):

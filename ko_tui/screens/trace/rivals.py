@@ -1,7 +1,5 @@
 """The rivals of the selected stage on the trace screen, with their packets."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -1,10 +1,7 @@
 """Save the connection of the trace screen in a snapshot."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.commands.query import Live, Probe, check_need
 from ko_tui.errors import KoError
@@ -14,12 +11,12 @@ from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.trace.real_packets import TOPIC
 from ko_tui.texts.i18n import tr
 from ko_tui.util.files import short_path
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.commands.query import Result
-    from ko_tui.screens.trace.verdict import VerdictScreen
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.commands.query import Result
+lazy from ko_tui.backend.commands.snapshot.connections import NamedConnection
+lazy from ko_tui.backend.commands.snapshot.query import REDACT_QUESTION, SnapshotQuery
+lazy from ko_tui.screens.trace.verdict import VerdictScreen
 
 SUFFIX = ".kosnap"
 
@@ -44,8 +41,6 @@ class ConnectionExporter(Exporter):
             self._ask_to_redact(path)
 
     def _ask_to_redact(self, path: Path) -> None:
-        from ko_tui.backend.commands.snapshot.query import REDACT_QUESTION  # loads all checks
-
         def save(redact: bool | None) -> None:
             if redact is not None:
                 self._save_snapshot(path, redact=redact)
@@ -71,9 +66,6 @@ class ConnectionExporter(Exporter):
         packets = self._trace.packets
 
         def save(session: Cluster, cancel: Cancel) -> Result:
-            from ko_tui.backend.commands.snapshot.connections import NamedConnection  # loads all checks
-            from ko_tui.backend.commands.snapshot.query import SnapshotQuery  # as above
-
             return SnapshotQuery(
                 "save", str(path), redact=redact, traced=(NamedConnection(plan, packets),)
             ).run(session, cancel)

@@ -1,21 +1,16 @@
 """Step mode of the trace screen: every stage in order, each with its page."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.model.names.lookup import cached_names
 from ko_tui.backend.paths.debugger.flow_facts import FlowFacts, find_flow_facts
 from ko_tui.ovn.explain.trace.rail import RailRow
 from ko_tui.render.trace.step_page import page_names
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.trace.verdict import VerdictScreen
-    from ko_tui.widgets.trace_view import TraceView
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.screens.trace.verdict import VerdictScreen
+lazy from ko_tui.widgets.trace_view import TraceView
 
 _TOPIC = "flow facts"
 

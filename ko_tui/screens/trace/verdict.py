@@ -1,11 +1,8 @@
 """The verdict on a traced packet, and the background work that completes it."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from textual.widgets import Static
 
@@ -33,13 +30,11 @@ from ko_tui.texts.i18n import for_shell, tr
 from ko_tui.util.clock import to_record
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.content import show_folded
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.backend.paths.connection.model import Connection
-    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
-    from ko_tui.backend.paths.trace.request import TraceRequest
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
+lazy from ko_tui.backend.paths.trace.request import TraceRequest
 
 TALL_TERMINAL_ROWS = 30
 SHORT_VERDICT_ROWS = 3  # that advice and notes may fill, on a terminal with fewer rows

@@ -1,7 +1,5 @@
 """Record the README's animation and the tutorial's pictures from the demo in tmux (``make pictures``)."""
 
-from __future__ import annotations
-
 import sys
 from itertools import product
 from pathlib import Path

@@ -5,8 +5,6 @@ it prints the seed, and every defect: a run that did not end or ended with anoth
 that stayed, a terminal that is not as before.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

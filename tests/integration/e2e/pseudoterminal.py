@@ -1,7 +1,5 @@
 """ko-tui on a pseudo-terminal: it gets bytes exactly as they are, and an emulator keeps its screen."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import select

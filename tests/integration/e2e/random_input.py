@@ -1,7 +1,5 @@
 """Type random bytes into the program. The seed also chooses the size of the terminal and its changes."""
 
-from __future__ import annotations
-
 import random
 import re
 from pathlib import Path

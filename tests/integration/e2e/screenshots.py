@@ -1,7 +1,5 @@
 """Record the screens of the demo in tmux, at 80x24 and 160x48 (``make pictures``)."""
 
-from __future__ import annotations
-
 import io
 import shutil
 import sys

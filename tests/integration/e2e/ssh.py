@@ -1,7 +1,5 @@
 """A real sshd, and the words that start ko-tui through it."""
 
-from __future__ import annotations
-
 import getpass
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A real terminal: ko-tui in tmux, driven by keys, read from the screen."""
 
-from __future__ import annotations
-
 import os
 import secrets
 import shlex

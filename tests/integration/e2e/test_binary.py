@@ -1,7 +1,5 @@
 """The one file runs on Debian 11, whose C library is old, without Python and without a network."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """However the program ends or is interrupted, the terminal is as before and no process stays."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Whatever arrives from the keyboard, and however fast: nothing ends the program, and each key reaches its screen."""
 
-from __future__ import annotations
-
 import os
 import signal
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The real kubectl and ko-tui, on a terminal with the same kubeconfig: what they send, run, show and save."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """A credential plugin prompts before the UI starts, and later while the UI is suspended."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator

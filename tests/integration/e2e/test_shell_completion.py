@@ -1,7 +1,5 @@
 """Tab completes the names of a live cluster in real shells, for ko-tui and for the kubectl plugin."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

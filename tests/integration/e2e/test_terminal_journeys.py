@@ -1,7 +1,5 @@
 """The main journeys in a real terminal, by keys alone: on the bundled cluster, on the lab, and through a real sshd."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Journeys typed in one piece into a real terminal end where the same keys end one after another."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

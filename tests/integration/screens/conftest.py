@@ -1,7 +1,5 @@
 """A program on a recorded cluster, with files of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

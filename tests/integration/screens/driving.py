@@ -4,8 +4,6 @@ A command is given by its key, which Textual turns into its action, or by its na
 method does not count.
 """
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Awaitable, Callable, Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Pictures of the running program, compared with the accepted ones. ``make record`` renews them."""
 
-from __future__ import annotations
-
 import asyncio
 import difflib
 import re

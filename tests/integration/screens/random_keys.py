@@ -1,7 +1,5 @@
 """Press random keys on the demo. The same seed presses the same keys."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 

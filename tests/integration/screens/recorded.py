@@ -1,8 +1,6 @@
 """A cluster for the screens: the databases of a real one, Kubernetes objects made from them, and the answers that its
 own ovn-trace gave. It goes through the same door as a live one."""
 
-from __future__ import annotations
-
 import json
 import re
 import tarfile

@@ -1,7 +1,5 @@
 """A screen gives the answer of its command, with the same doubts and notes."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """Options behind a colon, and keys that have no effect."""
 
-from __future__ import annotations
-
 from tests.integration.screens.conftest import Running, open_demo
 from tests.support.saved import open_model
 

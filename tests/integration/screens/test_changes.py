@@ -1,7 +1,5 @@
 """The changes of the network, and the history of a traced connection."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import pytest

@@ -1,7 +1,5 @@
 """Arrows and clicks select in lists of choices and in the tabs."""
 
-from __future__ import annotations
-
 from tests.integration.screens.conftest import Running
 from tests.support.saved import open_model
 

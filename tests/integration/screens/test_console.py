@@ -1,7 +1,5 @@
 """Console: every command, completion of all that can be typed, refusals, and watching with differences marked."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 from collections.abc import AsyncIterator, Iterator

@@ -1,7 +1,5 @@
 """Copying and history: what was done is told, and files are the person's own."""
 
-from __future__ import annotations
-
 import base64
 import os
 import subprocess

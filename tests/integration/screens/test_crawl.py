@@ -1,7 +1,5 @@
 """No key leads to a screen that breaks a rule of the crawler."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.screens.crawler.crawl import Limits, assert_no_defects

@@ -1,7 +1,5 @@
 """From a trace to the OpenFlow, the counts and the probe that the demo has recorded."""
 
-from __future__ import annotations
-
 from ko_tui.config import Settings
 from tests.integration.screens.conftest import Running, open_demo
 

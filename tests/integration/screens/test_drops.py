@@ -1,7 +1,5 @@
 """Dropped packets: the table, the rule behind one, and the way to a trace."""
 
-from __future__ import annotations
-
 import threading
 from typing import Any
 

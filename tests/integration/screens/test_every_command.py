@@ -1,7 +1,5 @@
 """Every command that is declared is given in some test: by its key, or by its name behind ``:``."""
 
-from __future__ import annotations
-
 import importlib
 import pkgutil
 

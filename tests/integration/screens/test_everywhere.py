@@ -1,7 +1,5 @@
 """What can be done everywhere: the command line, filters, help, back, copies, themes, keys and the mouse."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Completing file names, saving a repair, and starting from k9s."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from string import Template
 

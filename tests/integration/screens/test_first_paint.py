@@ -1,7 +1,5 @@
 """The first screen comes before the cluster's side is imported, is styled once, and loses no early key."""
 
-from __future__ import annotations
-
 import gc
 import json
 import os
@@ -27,6 +25,8 @@ Running = Callable[..., Any]
 
 FIRST_PAINT = """
 import asyncio, json, sys
+from ko_tui.util.lazy_imports import import_on_first_use
+import_on_first_use()
 from ko_tui.app import KoTuiApp
 from ko_tui.screens.frame.app.timing import Timing
 

@@ -1,7 +1,5 @@
 """What a newcomer tries in the demo."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from ko_tui.backend.paths.connection.tracing import trace_request

@@ -1,7 +1,5 @@
 """The key that keeps the rules that drop packets."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.screens.conftest import Running, open_demo

@@ -1,7 +1,5 @@
 """Flows opens on what is being hit, and folds only the rules that are known to have no packets."""
 
-from __future__ import annotations
-
 from threading import Event
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Flows: its two levels, OVN's syntax, the register map, and the card of a flow in the console."""
 
-from __future__ import annotations
-
 from ko_tui.screens.flows.logical import FlowsScreen
 from tests.integration.screens.conftest import Running, open_demo
 from tests.integration.screens.driving import drives

@@ -1,9 +1,8 @@
 """Pipeline and OpenFlow: from a switch to a flow in words."""
 
-from __future__ import annotations
-
 import pytest
 
+from ko_tui.ovn.output.dump_flows import Rate, parse_line
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.logical_filter import flow_test
 from ko_tui.screens.flows.openflow_filter import filter_flows
@@ -75,8 +74,6 @@ def test_filter_by_field(typed: str, match: str, fits: bool) -> None:
      ("default/web-0", [0])],
 )  # fmt: skip
 def test_flow_words(words: str, tables: list[int]) -> None:
-    from ko_tui.ovn.output.dump_flows import Rate, parse_line
-
     lines = (
         " cookie=0xb054cd99, table=0, n_packets=57, n_bytes=90, priority=100,in_port=2 actions=resubmit(,8)",
         " cookie=0x1, duration=3.2s, table=8, n_packets=0, n_bytes=0, priority=50,ip,reg10=0x1/0x1,metadata=0x7,"

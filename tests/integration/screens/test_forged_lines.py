@@ -1,7 +1,5 @@
 """No value from a cluster starts a line of its own on a screen, whichever field has a line break."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

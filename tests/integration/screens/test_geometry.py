@@ -1,7 +1,5 @@
 """Sixty columns by fifteen lines are enough for every screen; hostile names stay text on all of them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any

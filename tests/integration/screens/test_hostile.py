@@ -1,7 +1,5 @@
 """Hostile text and small terminals: nothing is obeyed, nothing breaks, nothing is lost off the edge."""
 
-from __future__ import annotations
-
 from itertools import cycle
 
 import pytest

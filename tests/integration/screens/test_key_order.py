@@ -1,7 +1,5 @@
 """Keys that arrive in one piece, as over a slow connection, end up where they would have one by one."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The menu of a row: its keys, its limits, and the row that it belongs to."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 
 import pytest

@@ -1,7 +1,5 @@
 """What is told at the foot and in the banner: whole words, and no more room than they need."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 import pytest

@@ -1,7 +1,5 @@
 """What a person reads who has no cluster at hand: all of it, with the way on."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The object and the logs behind a line."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.snapshot.source import SnapshotSource

@@ -1,7 +1,5 @@
 """Pipeline: every command of its two screens, given by key or by name, on the snapshot."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any

@@ -1,7 +1,5 @@
 """The places: reached by their keys and names, each keeping its own."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.screens.pods.screen import PodsScreen

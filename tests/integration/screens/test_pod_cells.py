@@ -1,7 +1,5 @@
 """The Pods screen: its cells, its groups, and the names that can be opened."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path

@@ -1,7 +1,6 @@
 """The pods: every command of the place, columns that are kept, rows that change, and details part by part."""
 
-from __future__ import annotations
-
+import random
 import re
 import threading
 from collections.abc import Iterator
@@ -302,8 +301,6 @@ async def test_one_may_leave_while_the_watch_is_lost(running: Running, changing:
 
 async def test_a_table_of_changes_is_the_table_of_the_result(running: Running, changing: Changing) -> None:
     """Whatever comes, sorted and filtered as it may be: the rows are those of a list made anew."""
-    import random
-
     dice = random.Random(7)
     async with running(open_session=opened(changing)) as driven:
         table = screen_of(driven).table

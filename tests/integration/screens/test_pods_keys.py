@@ -1,7 +1,5 @@
 """The keys of the Pods screen."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.screens.frame.object_screen import ObjectScreen

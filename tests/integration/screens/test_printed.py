@@ -1,7 +1,5 @@
 """Words of the command line that are typed after ``:`` and have no view of their own."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """No key and no answer ends the program, also when it reaches a screen that is not built yet or already gone."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

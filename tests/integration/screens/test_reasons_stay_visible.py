@@ -1,7 +1,5 @@
 """What explains a fault is on the screen, whole and once."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing
 

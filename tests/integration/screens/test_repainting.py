@@ -1,7 +1,5 @@
 """A key lays out, styles and repaints only what it changes."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

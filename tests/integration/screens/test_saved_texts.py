@@ -1,7 +1,5 @@
 """What a screen shows, copies and saves names its cluster in each command, and a saved file has the snapshot's date."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Lists of policies, and ways back: Esc leads to where one came from."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

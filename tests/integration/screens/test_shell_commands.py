@@ -1,7 +1,5 @@
 """Operations that are typed on the ``:`` line."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The words beside a list: scrolled by the keys of the list; and what is behind a line of the pods."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

@@ -1,10 +1,9 @@
 """Every screen in a very small terminal, and in one without Unicode."""
 
-from __future__ import annotations
-
 import pytest
 from textual.widgets import Input
 
+from ko_tui.render.glyphs import use_glyphs
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.frame.text import TextScreen
 from ko_tui.screens.trace.result import TraceScreen
@@ -58,8 +57,6 @@ async def test_a_plain_terminal_gets_plain_signs_everywhere(
 ) -> None:
     monkeypatch.setenv("LANG", "C")
     monkeypatch.setenv("LC_ALL", "C")
-    from ko_tui.render.glyphs import use_glyphs
-
     try:
         async with running(open_session=open_demo) as driven:
             for one in SCREEN_MODES:

@@ -4,8 +4,6 @@ The pictures are in __snapshots__/test_snapshots/. After a wanted change of a sc
 that git shows as changed, and commit them with the change.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

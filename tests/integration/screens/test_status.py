@@ -1,7 +1,5 @@
 """The status: every command of the place, what is in sight at each size, and the dashboard, which only shows."""
 
-from __future__ import annotations
-
 import re
 import threading
 import time

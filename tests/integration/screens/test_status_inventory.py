@@ -1,7 +1,5 @@
 """Status: the members, the nodes and the network, beside the problems or behind a row."""
 
-from __future__ import annotations
-
 from ko_tui.config import Settings
 from tests.integration.screens.conftest import ALL_POD_STATES, Running, open_demo
 

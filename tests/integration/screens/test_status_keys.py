@@ -1,7 +1,5 @@
 """The keys of the Status screen."""
 
-from __future__ import annotations
-
 from ko_tui.config import Settings
 from tests.integration.screens.conftest import ALL_POD_STATES, Running, open_demo
 from tests.integration.screens.driving import drives

@@ -1,7 +1,5 @@
 """The screen of ``tcpdump``, without real packets."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.config import Settings

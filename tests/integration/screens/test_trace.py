@@ -1,7 +1,5 @@
 """From a pod to an explained trace, by keys alone."""
 
-from __future__ import annotations
-
 import gc
 import json
 import shlex

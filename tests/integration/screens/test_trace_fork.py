@@ -1,7 +1,5 @@
 """Two traces side by side."""
 
-from __future__ import annotations
-
 from ko_tui.screens.trace.fork import ForkScreen
 from tests.integration.screens.conftest import Running, open_demo
 from tests.integration.screens.driving import drives

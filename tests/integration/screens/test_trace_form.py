@@ -1,7 +1,5 @@
 """The trace form: its defaults, its list, its keys, and its state after a trace that did not need it."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

@@ -1,7 +1,5 @@
 """The keys of the trace builder and of its result."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The trace screen, the shell, -v and JSON have the same stages, count, word and sign."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The open stage of a trace: its explanation, its rivals, and a register that is followed."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.ovn.explain.catalogue import meaning_of

@@ -1,7 +1,5 @@
 """Step mode, the strip and the folds of the trace screen, by keys."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

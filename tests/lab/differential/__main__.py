@@ -4,8 +4,6 @@ With ``--real`` they are sent through Open vSwitch, and what became of them is c
 With ``--sets`` they are members of sets of connections, and are compared with the endings of those.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 

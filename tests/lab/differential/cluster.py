@@ -1,7 +1,5 @@
 """A random cluster: switches, routers, and everything that makes northd write interesting flows."""
 
-from __future__ import annotations
-
 from random import Random
 
 from tests.lab.differential.model import Cluster, Nic, mac

@@ -1,7 +1,5 @@
 """A scratch OVN with one real chassis: Open vSwitch with its dummy datapath, and every logical port on it."""
 
-from __future__ import annotations
-
 import json
 import socket
 import struct

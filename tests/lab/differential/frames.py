@@ -1,7 +1,5 @@
 """Packets as bytes: made from the simulator's packet state, and read back into one."""
 
-from __future__ import annotations
-
 import struct
 from dataclasses import dataclass, field
 

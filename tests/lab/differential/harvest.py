@@ -3,8 +3,6 @@
 No knowledge of the cluster is needed, so that each feature which northd writes flows for gets packets that hit them.
 """
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from random import Random

@@ -5,8 +5,6 @@ The commands are those of ``ovn-nbctl``; ``sb`` before one sends it to ``ovn-sbc
 ``?`` is there half of the time.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable

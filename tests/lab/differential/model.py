@@ -1,7 +1,5 @@
 """What a random cluster holds, for those who choose packets."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 

@@ -1,7 +1,5 @@
 """A scratch OVN without chassis: two database servers, northd and a client, on unix sockets of their own."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

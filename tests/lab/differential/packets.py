@@ -1,7 +1,5 @@
 """Packets for a random cluster: likely ones, and ones that nothing expects."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random
 

@@ -4,8 +4,6 @@ It has few kinds of pods and many of each, so that most pairs share a trace, and
 them: source routes by node, NetworkPolicies, security groups, Services, NAT rules, and rules that name single pods.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterable, Sequence

@@ -1,11 +1,6 @@
 """Features that few clusters have."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from tests.lab.differential.cluster import Maker
+lazy from tests.lab.differential.cluster import Maker
 
 
 def rare_features(maker: Maker) -> None:

@@ -1,7 +1,5 @@
 """Packets sent for real, and what became of them compared with ko-tui's verdict."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator

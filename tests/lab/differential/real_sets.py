@@ -1,7 +1,5 @@
 """Send members of sets of connections, and their replies, through Open vSwitch on random clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import count as count_from
 from random import Random

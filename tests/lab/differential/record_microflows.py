@@ -4,8 +4,6 @@ Run ``python -m tests.lab.differential.record_microflows``, also under ``tests/w
 tests/unit/ovn/test_microflows_recorded.py replays the result.
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """One run: clusters made, packets traced by both, every difference told."""
 
-from __future__ import annotations
-
 import difflib
 import time
 from collections.abc import Callable, Iterator

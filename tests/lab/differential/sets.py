@@ -1,7 +1,5 @@
 """Compare members of sets of connections with the simulator and with ovn-trace, on random clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from itertools import count as count_from

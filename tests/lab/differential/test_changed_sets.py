@@ -3,8 +3,6 @@
 ``python -m tests.lab.differential.test_changed_sets [CLUSTERS] [SEED]`` runs more of them.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import closing

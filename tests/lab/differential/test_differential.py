@@ -1,7 +1,5 @@
 """A fixed handful of random clusters: the simulator gives the real ovn-trace's text for every packet."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.lab.differential.runs import run

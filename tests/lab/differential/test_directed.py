@@ -1,7 +1,5 @@
 """Differences that once were, each kept as a case of its own."""
 
-from __future__ import annotations
-
 import re
 from random import Random
 

@@ -1,7 +1,5 @@
 """Random expressions, right and wrong ones: as microflows, and as the matches of logical flows."""
 
-from __future__ import annotations
-
 import json
 import re
 from random import Random

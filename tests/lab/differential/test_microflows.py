@@ -1,7 +1,5 @@
 """Microflows that are wrong, or just allowed: the simulator traces the same packet as the real ovn-trace, or none."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import product
 

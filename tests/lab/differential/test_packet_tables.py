@@ -1,7 +1,5 @@
 """Real packets confirm the tables of port security, conntrack and NAT. Running this module records their database."""
 
-from __future__ import annotations
-
 import gzip
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Packets sent through Open vSwitch fare as ko-tui says, on a fixed handful of random clusters."""
 
-from __future__ import annotations
-
 from random import Random
 
 from ko_tui.ovn.output.trace_model import recirculations

@@ -1,7 +1,5 @@
 """A switch and a router of one name: ovn-trace may take the router, and finds the switch when no name is given."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

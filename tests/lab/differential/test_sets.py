@@ -1,7 +1,5 @@
 """Members of sets of connections end as in ovn-trace and in Open vSwitch, on one random cluster each."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """The results from sets of connections equal those of tracing each source singly, texts included."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing
 from pathlib import Path

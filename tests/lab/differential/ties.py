@@ -3,8 +3,6 @@
 Their order can depend on the server's memory (see ``ovsdb/order.py``). test_directed.py checks it where it does not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from unittest.mock import patch

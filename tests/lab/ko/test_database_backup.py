@@ -1,7 +1,5 @@
 """``nb backup`` and ``sb backup``: files that a real ovsdb-server serves, or no file at all."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

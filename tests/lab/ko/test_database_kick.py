@@ -1,7 +1,5 @@
 """``nb kick``: a member that is really dead is removed from the real cluster; what would do harm is refused."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

@@ -1,7 +1,5 @@
 """``env-check``, ``diagnose`` and ``tuning``: what is wrong on the real cluster is found, and named where it is."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """``ko-tui log``: one archive of every node; what could not be had is listed, and what was stopped leaves nothing."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """The kinds of command lines in the manual of kubectl ko 1.17, with the lab's names, on a real OVN."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``ko-tui reload`` on rollouts that go on, that stick, and that are stopped."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """``ko-tui tcpdump``: what is captured is what was sent, and no tcpdump is left in the cluster whatever ends ko-tui."""
 
-from __future__ import annotations
-
 import re
 import signal
 from pathlib import Path

@@ -1,8 +1,6 @@
 """The API server goes away while packets are captured: told at once, the file is whole as far as it goes and said to be
 partial, and what runs in the cluster is ended when the server is back, long before its own limit."""
 
-from __future__ import annotations
-
 import re
 import signal
 import subprocess

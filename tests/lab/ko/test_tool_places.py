@@ -1,8 +1,6 @@
 """Where the tools of the command line run: the real leader whatever labels say, the one pod of a node that can answer;
 and how a program's own end is handed on."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from typing import Any

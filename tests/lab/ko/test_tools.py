@@ -1,7 +1,5 @@
 """The tools of the command line on the real cluster, and what is refused before any."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A real ovn-northd with empty databases of the installed release."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 from collections.abc import Iterator

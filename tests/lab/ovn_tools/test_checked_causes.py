@@ -1,7 +1,5 @@
 """States that have the symptom of one cause, and another cause. A real ovn-northd computes the flows."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 

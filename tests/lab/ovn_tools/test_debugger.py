@@ -1,7 +1,5 @@
 """The nearest packet and the fork on recorded clusters, checked with the real ovn-trace."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator

@@ -1,7 +1,6 @@
 """Why a packet was dropped: on flows that the real northd wrote, the reason and the nearest flow that lost."""
 
-from __future__ import annotations
-
+import shlex
 from collections.abc import Iterator
 
 import pytest
@@ -55,8 +54,6 @@ lb-add nobody 10.96.0.1:80 "" tcp -- ls-lb-add sw nobody
 
 @pytest.fixture(scope="module")
 def databases(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Database, Database]]:
-    import shlex
-
     with ScratchOvn() as ovn:
         for line in COMMANDS.strip().splitlines():
             assert ovn.nbctl(*shlex.split(line)) is not None, line

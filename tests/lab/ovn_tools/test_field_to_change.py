@@ -1,7 +1,5 @@
 """A trace ends at the field behind the deciding row. The flows are those of a real ovn-northd."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``row.invalid`` against the real ovn-northd: which values it rejects, and what it leaves out then."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator

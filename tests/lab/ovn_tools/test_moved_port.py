@@ -1,7 +1,5 @@
 """``changes`` on a history that a real ovn-northd wrote."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from bisect import bisect

@@ -1,7 +1,5 @@
 """Faults for which OVN reports no error, made with a real ovn-northd: a trace and Status name each."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

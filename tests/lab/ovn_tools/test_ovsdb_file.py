@@ -1,7 +1,5 @@
 """Database files that the real ovsdb-tool writes."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``acl-list``, ``lr-route-list`` and their like on a saved database print what ovn-nbctl prints."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 

@@ -1,7 +1,5 @@
 """``list``, ``find`` and ``get`` on a saved database print what ovn-nbctl and ovn-sbctl print, in the same order."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Clusters saved from real OVN databases."""
 
-from __future__ import annotations
-
 import subprocess
 import zipfile
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The advised repair of a localnet port's VLAN, with the real ovn-northd."""
 
-from __future__ import annotations
-
 from itertools import product
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Let minutes pass for an open screen, and count what it requests."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """The console on a real cluster."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions

@@ -1,7 +1,5 @@
 """Changing the context, on a real cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """From a trace to the OpenFlow of its nodes and back, on real switches."""
 
-from __future__ import annotations
-
 import json
 import re
 

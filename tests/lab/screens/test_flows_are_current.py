@@ -1,7 +1,5 @@
 """Flows shows the rules of the moment of its counters, and never older ones than a trace."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

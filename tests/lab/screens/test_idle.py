@@ -1,7 +1,5 @@
 """What an open screen costs the cluster each minute, on three nodes."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from typing import Any

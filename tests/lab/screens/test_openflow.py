@@ -1,7 +1,5 @@
 """The OpenFlow screen on a real node."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions

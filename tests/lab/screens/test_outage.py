@@ -1,7 +1,5 @@
 """An open Status in an outage: no tick outlives a failed read, and its memory is level."""
 
-from __future__ import annotations
-
 import gc
 import signal
 import socket

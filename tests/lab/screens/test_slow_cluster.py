@@ -1,7 +1,5 @@
 """A trace on a screen waits for a slow node, names it, and can do without it."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.app import KoTuiApp

@@ -1,7 +1,5 @@
 """The generated rows of ``make bench``, against those of the real controller."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 ``CHURN_RUNS`` sets the number of runs of ``status``. With ``-s``, each run and each alarm is printed.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Every mutation and every fault, in a cluster of the real controller. It takes about an hour."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

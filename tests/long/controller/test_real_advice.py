@@ -1,7 +1,5 @@
 """After each fault in the northbound rows, the advice of ``status`` restores the rows and the real connection."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import time

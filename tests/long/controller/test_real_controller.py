@@ -1,7 +1,5 @@
 """ko-tui on a cluster whose rows the real kube-ovn-controller writes. Skipped without KUBE_OVN_CONTROLLER."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

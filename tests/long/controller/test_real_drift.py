@@ -1,7 +1,5 @@
 """The comparison against the real kube-ovn-controller: its advice works, and its work is no finding."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor, wait

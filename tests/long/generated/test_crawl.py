@@ -1,7 +1,5 @@
 """The whole crawl: no route of three keys leads to a screen that breaks a rule of the crawler."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.integration.screens.conftest import immediate_second_reading, own_files

@@ -1,7 +1,5 @@
 """``trace`` with the kernel datapath: its tunnels pass the nodes' firewalls, and its conntrack is that of Linux."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 

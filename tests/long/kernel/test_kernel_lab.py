@@ -1,7 +1,5 @@
 """A sample of ``make faults KERNEL=1``: the lab starts in QEMU, and the answers hold under a real kernel."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Changes that break a connection in the cluster of ``base.yaml``, each with the object that ``changes`` must list."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Short ways to write the objects of the breaks and of the pods without a network."""
 
-from __future__ import annotations
-
 from typing import Any
 
 Object = dict[str, Any]

@@ -1,7 +1,5 @@
 """Pods that get no network in the cluster of ``base.yaml``, each with what ``why`` must name."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

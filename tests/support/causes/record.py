@@ -5,8 +5,6 @@ It writes the snapshot, the time of each break, and the controller's warnings an
 needs for the real controller.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -11,8 +11,6 @@ sample           copy some judged mutations to the fixtures
 ``record`` and ``judge`` continue where they were stopped. WORD selects mutations by kind or owner, and faults by name.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

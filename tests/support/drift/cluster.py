@@ -1,7 +1,5 @@
 """A healthy cluster of the real controller with every kind of policy, Services, custom VPCs, routes, NAT and DHCP."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Make a fault in the lab, and record what real packets do."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Ask ``status``, ``pods``, ``why``, ``trace`` and ``changes`` about a fault, and find contradictions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Faults for the cluster of ``cluster.py``, each with a connection that it changes and the object at fault."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, NamedTuple
 

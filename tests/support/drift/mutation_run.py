@@ -5,8 +5,6 @@ them (``probes.py``). A connection has changed if its servers, the source that t
 differ from those in the healthy cluster. ``status`` gets the saved objects with both mutated databases.
 """
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Every small change to the northbound rows of a cluster: each row deleted or altered, each member removed."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Callable, Iterator, Sequence

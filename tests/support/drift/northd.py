@@ -1,7 +1,5 @@
 """A real ovn-northd on a copy of a saved cluster, which returns to the saved rows after each change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 

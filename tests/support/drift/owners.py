@@ -1,7 +1,5 @@
 """The objects that ``status`` may name for a mutation. They come from the controller's marks on its rows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.cluster.connection import Cluster

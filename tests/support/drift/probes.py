@@ -5,8 +5,6 @@ simulator with connection tracking. A host accepts only packets for its own MAC 
 comparison or a diagnosis.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The steps of ``python -m tests.support.drift``. They keep their results in a folder, so that scoring needs no lab."""
 
-from __future__ import annotations
-
 import os
 import sys
 import time

@@ -1,7 +1,5 @@
 """Faults of ovn-central and of the other components."""
 
-from __future__ import annotations
-
 import json
 import re
 import time

@@ -1,7 +1,5 @@
 """Faults of routes, gateways, BFD and BGP."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ko_tui.backend.network.gateways import bfd, bgp, learned_routes, nat, routes, subnet_gateways, vips

@@ -1,7 +1,5 @@
 """Faults of the node of default/web-1."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """Faults that an object of any kind can have."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ko_tui.backend.network.objects import deletions, events, ignored, readiness, references

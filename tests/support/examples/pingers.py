@@ -1,7 +1,5 @@
 """Failures of the pinger on the node of default/web-1, and that node without kube-proxy."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ko_tui.backend.access.cluster.pods import PINGER

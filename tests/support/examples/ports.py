@@ -1,7 +1,5 @@
 """Faults of ports. Most are made on a pod, a second NIC, a backend of a Service, a node and a VM."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any

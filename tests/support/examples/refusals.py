@@ -1,7 +1,5 @@
 """Pods that kube-ovn-controller does not set up."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ko_tui.backend.model.problem import Problem

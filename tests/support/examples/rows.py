@@ -1,7 +1,5 @@
 """Northbound rows that do not match the objects, with the flows that ovn-northd makes of them."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

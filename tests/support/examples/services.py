@@ -1,7 +1,5 @@
 """Examples of the problems of Services."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ko_tui.backend.access.source import ENDPOINT_SLICES

@@ -1,7 +1,5 @@
 """Faults of subnets and their addresses."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ko_tui.backend.network.subnets import addresses, counters, held_back, ip_objects, vpcs

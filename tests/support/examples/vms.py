@@ -1,7 +1,5 @@
 """Faults of guests. A pod of the demo becomes the virt-launcher pod of a VM with its name."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from copy import deepcopy
 from functools import partial

@@ -6,8 +6,6 @@
 a recording lacks counts as not read. If an answer needs such a request, its test fails: record that fault again.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """What the cases of the kernel lab share: their constructors, addresses, and changes that several of them make."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.support.faults.making import Fault, Layer

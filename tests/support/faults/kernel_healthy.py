@@ -1,7 +1,5 @@
 """Connections of the kernel lab that lose nothing, although their packets or their nodes look suspicious."""
 
-from __future__ import annotations
-
 from tests.support.faults.kernel_cases import (
     CLIENT,
     CLIENT_VETH,

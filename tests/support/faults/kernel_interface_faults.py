@@ -1,7 +1,5 @@
 """Faults of the kernel lab in the settings of one interface, and a client's firewall with and without a fault."""
 
-from __future__ import annotations
-
 from tests.support.faults.kernel_cases import (
     GENEVE_FILTER,
     WEB_0,

@@ -1,7 +1,5 @@
 """Faults of the kernel lab in a node's IP stack, at its NIC and on the wire."""
 
-from __future__ import annotations
-
 from tests.support.faults.kernel_cases import (
     CLIENT,
     CONTROL_IP,

@@ -1,7 +1,5 @@
 """Faults of the kernel lab in a pod, at its veth, in Open vSwitch and at the tunnel device."""
 
-from __future__ import annotations
-
 from tests.support.faults.kernel_cases import (
     CLIENT,
     CLIENT_VETH,

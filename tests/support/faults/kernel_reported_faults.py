@@ -1,7 +1,5 @@
 """Faults of the kernel lab whose cause a public report states, and healthy connections that resemble them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.support.faults.kernel_cases import (

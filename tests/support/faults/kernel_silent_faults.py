@@ -1,7 +1,5 @@
 """Faults of the kernel lab where all devices are up and the sender gets no error, and similar healthy connections."""
 
-from __future__ import annotations
-
 from tests.support.faults.kernel_cases import (
     CLIENT,
     CONTROL_IP,

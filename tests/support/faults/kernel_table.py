@@ -3,8 +3,6 @@
 Each has a real connection as its ground truth.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.support.faults import (

@@ -1,7 +1,5 @@
 """How a fault is made in the lab, and how a client sends its packets meanwhile."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import re

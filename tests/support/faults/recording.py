@@ -1,7 +1,5 @@
 """Record everything that ``follow`` reads from a cluster, so that ``replay`` can repeat the run without one."""
 
-from __future__ import annotations
-
 import lzma
 import re
 import shlex

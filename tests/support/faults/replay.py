@@ -1,7 +1,5 @@
 """Run ``follow`` on a recording: the objects, outputs and captures that a cluster once gave it."""
 
-from __future__ import annotations
-
 import re
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Faults of users' reports, and healthy connections that look unusual."""
 
-from __future__ import annotations
-
 from tests.support.faults.making import Fault
 
 CONTROL, WORKER, WORKER2 = "kube-ovn-control-plane", "kube-ovn-worker", "kube-ovn-worker2"

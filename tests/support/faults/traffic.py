@@ -4,8 +4,6 @@ They use ping and Perl, because Python takes seconds to start on an emulated CPU
 same packets: one sends for minutes, the other tests for a few seconds whether any is lost.
 """
 
-from __future__ import annotations
-
 import shlex
 from dataclasses import dataclass
 

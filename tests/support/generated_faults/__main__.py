@@ -18,8 +18,6 @@ Random loss, rules that depend on an application's data, and IPVS are not genera
 packets do not pass a node's firewall.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import secrets

@@ -1,7 +1,5 @@
 """Check that ``status``, ``pods``, ``why`` and the data of the Status and Pods screens agree about a pod."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ A bystander is a problem that lets a connection pass. Each state has one, beside
 Real packets confirm both. No command may then give the bystander as the cause, or put it before the fault.
 """
 
-from __future__ import annotations
-
 import secrets
 import sys
 import time

@@ -1,7 +1,5 @@
 """A change of the lab, and the random choices that its generator makes."""
 
-from __future__ import annotations
-
 import ipaddress
 import re
 from collections.abc import Callable

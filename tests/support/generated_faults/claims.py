@@ -1,7 +1,5 @@
 """Compare what each command states about the connections of a pod with real packets, and with ``trace``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Random connections of the lab, and whether they really work."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 import selectors

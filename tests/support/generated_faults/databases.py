@@ -1,7 +1,5 @@
 """Changes of the northbound and southbound databases."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import partial

@@ -3,8 +3,6 @@
 Each rule has the same effect on every attempt, and none depends on an application's data.
 """
 
-from __future__ import annotations
-
 from tests.support.generated_faults.change import Change, Draw, shell, together
 from tests.support.generated_faults.hooks import ALL_CHAINS, INCOMING, OUTGOING, Hook, filled, random_hook
 

@@ -4,8 +4,6 @@ A state has one fault with several effects, or a new fault beside an old one of 
 must be that fault. In the first case, no effect may be listed as a problem of its own.
 """
 
-from __future__ import annotations
-
 import re
 import secrets
 import sys

@@ -1,7 +1,5 @@
 """Grade the answer of a trace by what a real connection did."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Literal
 

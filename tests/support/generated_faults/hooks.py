@@ -1,7 +1,5 @@
 """The netfilter hooks that the packets of a connection pass."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from tests.support.generated_faults.change import Draw

@@ -1,7 +1,5 @@
 """Changes of the network stack of a node or a pod. They spare the nodes' connections to the databases."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from dataclasses import replace
 

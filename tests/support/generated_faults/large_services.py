@@ -1,7 +1,5 @@
 """The lab with Services that have many endpoints."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from tests.support.generated_faults.connections import LARGE_SERVICES, POOL

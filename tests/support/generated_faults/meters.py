@@ -1,7 +1,5 @@
 """QoS rules whose meters drop the packets of a connection, and harmless ones."""
 
-from __future__ import annotations
-
 import subprocess
 from contextlib import ExitStack
 

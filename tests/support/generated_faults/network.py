@@ -3,8 +3,6 @@
 kube-proxy and kube-ovn-cni do not run. The iptables rules here stand in for theirs, for IPv4 and without ipsets.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Sequence
 from functools import partial

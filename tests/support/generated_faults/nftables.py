@@ -1,7 +1,5 @@
 """Native nftables rules in pods and nodes, and on the wire between the nodes."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from tests.support.generated_faults.change import Change, Draw, shell

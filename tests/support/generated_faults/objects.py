@@ -1,7 +1,5 @@
 """Changes of Kubernetes objects. No controller runs in this lab, so each change also writes its rows."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Compare ``why POD`` and ``status`` with real connections to the gateway, to DNS and out of the cluster."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass

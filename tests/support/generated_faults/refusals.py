@@ -1,7 +1,5 @@
 """Reads that the API server refuses. They do not affect a connection."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 from tests.support.generated_faults.change import Change, Draw

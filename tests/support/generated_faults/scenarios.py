@@ -13,8 +13,6 @@
 - one-pod, service-port, dns-wire: a change in one client of DNS, in one port of that Service, or on the wire.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """Apply a state to the lab, and compare ``ko-tui trace`` with a real connection in it."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import json

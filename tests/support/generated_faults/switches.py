@@ -1,7 +1,5 @@
 """Changes of a node's Open vSwitch: its ports, its OpenFlow tables and its tunnels."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ A healthy state has traffic that can look like a failure.
 Each command may exit with 0 in MAX_MISSED of the failing states, but none is delivered. No healthy state may warn.
 """
 
-from __future__ import annotations
-
 import itertools
 import time
 from collections import Counter

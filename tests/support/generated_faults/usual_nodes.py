@@ -3,8 +3,6 @@
 The fixed rules are recordings. Those of the lab's Services are generated in kube-proxy's form, for IPv4.
 """
 
-from __future__ import annotations
-
 import base64
 import hashlib
 import socket

@@ -1,7 +1,5 @@
 """A virtual IP that one of two pods holds, as with keepalived, and its faults."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 from tests.support.generated_faults.change import Change, Draw, shell, together

@@ -15,8 +15,6 @@ LAB_PODS=1.17 gives the pods on the nodes the users and programs of that release
 and Open vSwitch. kube_ovn/programs.py describes the variables for the real controller.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import signal
@@ -37,6 +35,7 @@ from tests.support.lab.kube_ovn.recorder import record
 from tests.support.lab.kube_ovn.releases import record_release
 from tests.support.lab.real.server import RealServer
 from tests.support.lab.running import RunningLab
+lazy from tests.support.lab.scale import ScaleLab
 
 
 def main(words: list[str]) -> int:
@@ -122,8 +121,6 @@ def main(words: list[str]) -> int:
 
 def _lab(asked: argparse.Namespace) -> ApiOnlyLab | ControllerLab | KernelLab:
     if asked.action == "api":
-        from tests.support.lab.scale import ScaleLab
-
         return ScaleLab(asked.pods, asked.nodes, asked.dir, port=asked.port)
     if asked.api_only:
         return ApiOnlyLab(asked.dir, port=asked.port)

@@ -3,8 +3,6 @@
 It prints a line for each event, and runs until it is ended. It imports only the standard library.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Run ``application.py`` in a pod of either lab, and wait for its events."""
 
-from __future__ import annotations
-
 import inspect
 import os
 import shlex
@@ -10,15 +8,12 @@ from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 from tests.support.lab import application
 from tests.support.lab.places import LabFailed, until
 from tests.support.tapes.handles import on_tape
-
-if TYPE_CHECKING:
-    from tests.support.lab.kernel.host import KernelLab
-    from tests.support.lab.running import RunningLab
+lazy from tests.support.lab.kernel.host import KernelLab
+lazy from tests.support.lab.running import RunningLab
 
 _MAX_SECONDS = 600
 

@@ -1,20 +1,16 @@
 """The three ovn-central pods: a raft server for each database, and ovn-northd."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
 from tests.support.lab.places import LabFailed, until
 from tests.support.lab.topology import NODES
 from tests.support.tapes.handles import on_tape
-
-if TYPE_CHECKING:
-    from tests.support.lab.cluster import Database, Lab
+lazy from tests.support.lab.cluster import Database, Lab
 
 PORTS = {"nb": (6641, 6643), "sb": (6642, 6644)}
 SCHEMA_FILE = {"nb": "/usr/share/ovn/ovn-nb.ovsschema", "sb": "/usr/share/ovn/ovn-sb.ovsschema"}

@@ -1,7 +1,5 @@
 """The lab's OVN cluster as the runtime of the API's pods: where they run, what ends and starts with them."""
 
-from __future__ import annotations
-
 import json
 import socket
 from contextlib import suppress

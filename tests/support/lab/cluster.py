@@ -4,8 +4,6 @@ Needs root and Debian's OVN and Open vSwitch. Every address lives in network nam
 network is not touched. Several labs may run side by side: each has its own directory and name prefix.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -14,8 +14,6 @@ Run ``make snapshot-demo``, with OVN_PREFIX naming Kube-OVN's patched OVN. Then 
 - the output that the docs quote.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

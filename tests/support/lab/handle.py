@@ -1,7 +1,5 @@
 """Labs as tests use them: an API alone here, and (``RunningLab``) an API in front of a real OVN cluster."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

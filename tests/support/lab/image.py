@@ -4,8 +4,6 @@ The facts are from dist/images/Dockerfile.base and the chart of each release fro
 that come through the API. The lab itself runs as root, with all programs of this machine.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import tempfile

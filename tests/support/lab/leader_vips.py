@@ -1,7 +1,5 @@
 """The VIPs of the Services ovn-nb, ovn-sb and ovn-northd, which must follow their endpoints after an election."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

@@ -4,8 +4,6 @@ Kube-OVN's leader checker asks the daemons of its own pod and patches the pod; h
 once a second. Faults leave the labels wrong on purpose.
 """
 
-from __future__ import annotations
-
 import asyncio
 import datetime
 import threading

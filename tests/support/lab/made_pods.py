@@ -5,8 +5,6 @@ There are no container images here: a command is a program of this machine. Kube
 is stood in for by a small server on the ports that it would serve.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ipaddress
 import os
@@ -16,16 +14,13 @@ import subprocess
 import sys
 import threading
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from tests.support.lab import recorded, workloads
 from tests.support.lab.api.runtime import Sandbox
 from tests.support.lab.places import NETNS, LabFailed, end, environment, processes, run, until
 from tests.support.lab.row_loader import load_rows
 from tests.support.lab.topology import Pod, node, subnet
-
-if TYPE_CHECKING:
-    from tests.support.lab.cluster import Lab
+lazy from tests.support.lab.cluster import Lab
 
 PINGER = "/kube-ovn/kube-ovn-pinger"
 _STAND_IN = """

@@ -3,8 +3,6 @@
 Each virt-launcher pod is a network namespace. The guest is the address, which only one of them has.
 """
 
-from __future__ import annotations
-
 import sys
 from dataclasses import replace
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """A second availability zone without nodes, which real ovn-ic daemons connect to the lab. It ends with the lab."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from tests.support.lab import central

@@ -1,7 +1,5 @@
 """A way to a server that can be taken away and given back: for a client it is an outage, the server stays as it is."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import threading

@@ -1,7 +1,5 @@
 """Pinger pods in the lab's pod network. No package has kube-ovn-pinger, so ping(8) sends their packets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager

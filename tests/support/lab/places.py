@@ -6,8 +6,6 @@ Who belongs to a lab is told by the network namespace that a process is in, neve
 ids are used again.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shlex

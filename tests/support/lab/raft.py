@@ -1,7 +1,5 @@
 """A northbound Raft cluster of three real ovsdb-servers on Unix sockets, and random histories for it."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections.abc import Iterator

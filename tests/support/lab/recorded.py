@@ -10,8 +10,6 @@ builds them. No controller runs, so a Service that a test adds gets a load balan
 Kube-OVN's patches: it ignores their options, such as ``ls_dnat_mod_dl_dst``, and ranks source routes differently.
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 import re
@@ -35,6 +33,7 @@ from tests.support.lab.topology import (
     selected,
 )
 from tests.support.recordings import FOLDER, FlatRow, Object, read_records
+lazy from tests.support.lab.release import RELEASE
 
 RECORDING = FOLDER / "model-rows.json.xz"
 EXTERNAL_SWITCH_FLAG = "--external-gateway-switch=ovn-external"
@@ -97,8 +96,6 @@ def for_schema(rows: Iterable[FlatRow], schema: Object) -> Iterator[FlatRow]:
 
 def _erases_tags() -> bool:
     """Return whether ovn-northd erases a VLAN tag that has no request."""
-    from tests.support.lab.release import RELEASE  # it runs ovn-nbctl, which unit tests may not
-
     return RELEASE >= "26.09"
 
 

@@ -1,7 +1,5 @@
 """The OVN release that is installed here, and what it calls the stages that were renamed."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 

@@ -4,8 +4,6 @@ Each request really runs, and its response is then held until a simulated clock 
 only when no other thread can run. The costs were checked with a proxy that delays packets.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor, wait

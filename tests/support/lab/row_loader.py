@@ -1,19 +1,15 @@
 """Write flat rows, as ``tests/support/recordings.py`` defines them, into a lab's northbound database."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from uuid import uuid4
 
 from tests.support.lab import central
 from tests.support.lab.recorded import for_schema, topology_rows
 from tests.support.recordings import FlatRow, Object
 from tests.support.tapes.handles import on_tape
-
-if TYPE_CHECKING:
-    from tests.support.lab.cluster import Lab
+lazy from tests.support.lab.cluster import Lab
 
 _PARENTS = ("Logical_Router", "Logical_Switch", "Logical_Switch_Port", "Port_Group")
 

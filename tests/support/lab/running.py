@@ -1,7 +1,5 @@
 """The whole lab: a real OVN cluster, and the API in front of it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The API of a large cluster: made nodes with their parts of Kube-OVN, and made pods, beside the lab's own objects."""
 
-from __future__ import annotations
-
 import copy
 import uuid
 from collections.abc import Iterator

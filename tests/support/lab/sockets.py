@@ -4,8 +4,6 @@ A socket belongs to the namespace in which it was made, whatever thread uses it 
 pods, and a test may hold both ends of a connection between two nodes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import functools
@@ -15,14 +13,11 @@ import socket
 import threading
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from tests.support.lab.places import NETNS
 from tests.support.lab.topology import LISTENERS, Listener
 from tests.support.tapes.handles import on_tape
-
-if TYPE_CHECKING:
-    from tests.support.lab.cluster import Lab
+lazy from tests.support.lab.cluster import Lab
 
 CLONE_NEWNET = 0x40000000
 _KINDS = {"TCP": socket.SOCK_STREAM, "UDP": socket.SOCK_DGRAM}

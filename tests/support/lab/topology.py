@@ -4,8 +4,6 @@ The pods' network namespaces (``cluster.py``) and the Kubernetes objects are mad
 The northbound rows are a recording for those objects (``recorded.py``), so a change here needs a new recording.
 """
 
-from __future__ import annotations
-
 import zlib
 from dataclasses import dataclass, field
 from typing import Literal

@@ -3,8 +3,6 @@
 Source: ovncni-ds.yaml, ovsovn-ds.yaml and kubectl-ko-node-agent.yaml in charts/kube-ovn/templates of v1.17.6.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import partial

@@ -1,7 +1,5 @@
 """Faults in the VIPs of the lab's TCP load balancer."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator
 

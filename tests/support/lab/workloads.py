@@ -5,12 +5,9 @@ never be filled in. With the kernel datapath they are off only on the wire, so t
 packets (TSO, GRO), and small ones travel between them.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from tests.support.lab import central
 from tests.support.lab.places import NETNS, end, script
@@ -25,9 +22,7 @@ from tests.support.lab.topology import (
     Pod,
     subnet,
 )
-
-if TYPE_CHECKING:
-    from tests.support.lab.cluster import Lab
+lazy from tests.support.lab.cluster import Lab
 
 MTU = 1400
 _DATABASE = """

@@ -1,7 +1,5 @@
 """Kubeconfigs for each field of the reference "kubeconfig (v1)": alone, combined with others, and with a wrong type."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from string import Template

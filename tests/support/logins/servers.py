@@ -1,7 +1,5 @@
 """A server that records the credentials of each request, and is also an OIDC issuer that rotates its refresh tokens."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

@@ -1,7 +1,5 @@
 """``python -m tests.support.odd_values STATES [SEED]``: print each distinct crash with the edits that it needs."""
 
-from __future__ import annotations
-
 import gc
 import resource
 import sys

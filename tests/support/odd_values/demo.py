@@ -1,7 +1,5 @@
 """The demo with edited rows and objects, and the commands that must survive it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from contextlib import suppress

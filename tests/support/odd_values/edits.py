@@ -4,8 +4,6 @@ Rows follow the OVSDB schemas of the demo, and custom objects the CRDs. The API 
 so their fields are only removed or get the value of another object. Annotations get any text.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Edits that add a line break to the texts of the demo, field by field."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ incrementally, from the one before it. With FRESH=1 it is also compared from the
 not recorded.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 from collections import Counter

@@ -3,8 +3,6 @@
 ``python -m tests.support.replay.release_diff OLD NEW``, each the name of a folder in ``recordings/``.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -1,7 +1,5 @@
 """The settled states of the recordings of the real kube-ovn-controller, as saved clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Commit transactions to a database in memory, in place of ovsdb-server (RFC 7047, section 5.2)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import count
 from typing import Any

@@ -1,7 +1,5 @@
 """Exceptions as JSON."""
 
-from __future__ import annotations
-
 from pkgutil import resolve_name
 from typing import Any
 

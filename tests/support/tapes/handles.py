@@ -4,8 +4,6 @@ A test gets a :class:`Handle` in place of the lab. Results that are plain data g
 a further handle. Functions that reach the lab by themselves have the decorator :func:`on_tape`.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import functools
 import hashlib

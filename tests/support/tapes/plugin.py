@@ -3,8 +3,6 @@
 A module's tests and fixtures may share values of one lab, so its tapes are always recorded together.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections import defaultdict
 from collections.abc import Generator, Iterator
@@ -24,6 +22,8 @@ from tests.support.tapes import handles
 from tests.support.tapes.handles import LabHandle
 from tests.support.tapes.tape import Entries, Recording, Replay, Tape, TapeFile
 from tests.support.tapes.thread_order import shuffled_threads
+lazy from tests.support.lab.running import RunningLab
+lazy from tests.support.tapes.sources import TapedSource
 
 FOLDER = FIXTURES / "tapes"
 _TESTS = ROOT / "tests/lab"
@@ -88,8 +88,6 @@ class Tapes:
         items[:] = [item for item in items if item in kept]
 
     def pytest_collection_finish(self) -> None:
-        from tests.support.lab.running import RunningLab
-
         enter, leave = RunningLab.__enter__, RunningLab.__exit__
 
         def entered(lab: RunningLab) -> LabHandle:
@@ -195,7 +193,5 @@ def _open(
     open_live: Any, kubeconfig: str | None = None, context: str | None = None, *more: Any, **options: Any
 ) -> Any:
     """Return the source of a live session; in a taped test, one that uses the tape."""
-    from tests.support.tapes.sources import TapedSource
-
     live = partial(open_live, kubeconfig, context, *more, **options)
     return TapedSource(handles.current, context, live) if handles.is_recorded() else live()

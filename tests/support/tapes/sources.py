@@ -3,8 +3,6 @@
 The commands of a batch are stored one by one, since the order of threads can decide which of them share an exec.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable, Collection, Iterator, Sequence

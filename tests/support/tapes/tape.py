@@ -4,8 +4,6 @@ A tape has steps. Each call of the test to the lab ends one, as does each sessio
 still within a step, during a recording too, so that a replay has the same ages at any speed.
 """
 
-from __future__ import annotations
-
 import lzma
 import re
 import threading

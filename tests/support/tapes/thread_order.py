@@ -1,7 +1,5 @@
 """Changes the order in which ko-tui's threads run, to find requests that depend on it."""
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What changed, from the files of real databases: recorded in the lab, with OVN 23.03."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

@@ -1,7 +1,5 @@
 """The answers to common questions have the facts that the next step needs."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

@@ -1,7 +1,5 @@
 """Each input of ko-tui, in each ordinary form, gives the result of the plain file."""
 
-from __future__ import annotations
-
 import io
 import json
 import zipfile

@@ -1,7 +1,5 @@
 """``-o`` and ``-A`` work as in kubectl."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """Names work as they appear in tickets, and a wrong one gets its correction."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

@@ -3,8 +3,6 @@
 The options come from the parser, so a new one is tried in every mode of its command. A mode is a command line.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import re

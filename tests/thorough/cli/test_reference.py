@@ -1,7 +1,5 @@
 """The help and the generated reference cover every command, and the schemas describe the real output."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

@@ -1,7 +1,5 @@
 """The files that each release stored still open, and a file of a later release is called newer."""
 
-from __future__ import annotations
-
 import json
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What ko-tui 0.4 had is refused in one line, and no text, key or tool still offers it."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Answers fit a small terminal, and only faults are coloured."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Names in OVN cannot control the terminal that they are printed on."""
 
-from __future__ import annotations
-
 import json
 import sys
 from typing import Any

@@ -1,7 +1,5 @@
 """Commands that are offered for pasting: a name from a cluster stays one word for the shell, whatever it holds."""
 
-from __future__ import annotations
-
 import io
 import json
 import re

@@ -1,7 +1,5 @@
 """The cause of a lost packet: which rule or route, and the condition that fails, in Kubernetes terms."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

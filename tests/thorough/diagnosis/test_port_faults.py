@@ -1,7 +1,5 @@
 """Ports that no node hosts, and addresses that several ports have: in a trace, in reach and in the status."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Why a packet was lost has one key, whoever asks: a trace, "why not" or the counters of drops."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.model.flows.owners import NorthboundRows

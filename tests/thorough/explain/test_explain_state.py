@@ -1,7 +1,5 @@
 """OpenFlow groups, ``ct_state`` and acl_log in words; recorded from OVN 25.03.3."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

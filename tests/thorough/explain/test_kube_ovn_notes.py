@@ -7,8 +7,6 @@ A statement is a phrase, followed by the notes that must contain it. A note is n
 ``kube_ovn``, ``NAME.FIELD`` for another field, or by the key of a purpose. Names can have wildcards.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator
 from fnmatch import fnmatchcase

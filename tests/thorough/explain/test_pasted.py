@@ -1,7 +1,5 @@
 """A trace as people paste it is explained as the one that was printed."""
 
-from __future__ import annotations
-
 import html
 import json
 import re

@@ -1,7 +1,5 @@
 """Every warning and error that the real kube-ovn-controller logged in the recordings is known."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import pytest

@@ -1,7 +1,5 @@
 """Logical flows as rules: twins, effects, rows and details of the pipeline browser."""
 
-from __future__ import annotations
-
 import lzma
 import re
 from collections import Counter

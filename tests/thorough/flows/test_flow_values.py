@@ -1,7 +1,5 @@
 """The row of a flow has the value that it sets, and a table of OpenFlow its drops."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.commands.drops.query import Drops

@@ -1,7 +1,5 @@
 """``follow`` on what it read from a real kernel, with each fault and healthy connection of ``make faults KERNEL=1``."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.commands.follow.query import follow_result

@@ -1,7 +1,5 @@
 """Whole rounds of ``follow`` with a simulated clock and tcpdump: late packets neither invent nor hide a loss."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from math import inf
 from random import Random

@@ -1,7 +1,5 @@
 """The read-only admission policy, evaluated as CEL, on the guard's lists of allowed and refused commands."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

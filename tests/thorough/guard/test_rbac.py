@@ -3,8 +3,6 @@
 The policy's CEL is evaluated by an implementation of CEL (with RE2), not by ours.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 

@@ -1,7 +1,5 @@
 """A restore or its undoing is killed or fails at each step, and is then resumed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Any journal of a restore can be saved and loaded, also after a write that was cut off."""
 
-from __future__ import annotations
-
 import stat
 import tempfile
 from pathlib import Path

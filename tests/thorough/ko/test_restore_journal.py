@@ -1,7 +1,5 @@
 """The journal of a restore: whole at every moment, on the disk before anything happens, one for each cluster."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which member's file a restore takes, what it makes of a damaged one, and what it may run by itself."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

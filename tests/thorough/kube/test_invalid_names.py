@@ -1,7 +1,5 @@
 """No value of an object becomes a name or a selector that the API server refuses with status 400."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Each command in a text of the shell, of JSON or of MCP names the cluster that it is about."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

@@ -1,7 +1,5 @@
 """Faults of a real cluster for which ``why`` or ``status`` once stated a false cause."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.pods import CENTRAL, PINGER

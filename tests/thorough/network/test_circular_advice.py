@@ -1,7 +1,5 @@
 """No advice names the command that gave it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """A problem reaches what depends on its object, and is listed before its effects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

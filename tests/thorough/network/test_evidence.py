@@ -1,7 +1,5 @@
 """A cause, a note on the path, a date and a recent change each need evidence."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any

@@ -1,7 +1,5 @@
 """Faults at which one command gave a tick while another did not."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ko_tui.backend.access.source import ENDPOINT_SLICES, ForbiddenError

@@ -1,7 +1,5 @@
 """The checks of nodes: their variants and limits, their causes, and which packets they affect."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Rows of the real controller, and their absence, lead back to fields and flags."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions

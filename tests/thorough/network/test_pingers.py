@@ -1,7 +1,5 @@
 """Which lines of a pinger's log are a problem, and what explains it."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.pods import CNI, ComponentNotFoundError

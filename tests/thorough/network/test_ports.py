@@ -1,7 +1,5 @@
 """The checks of ports: their variants and limits, and which packets they affect."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.commands.status.collect import collect_health

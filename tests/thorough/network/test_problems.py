@@ -1,7 +1,5 @@
 """Tests for every problem, from its examples: all commands agree, whatever is read, cached or unreadable."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Sequence
 from typing import Any

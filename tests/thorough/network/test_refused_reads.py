@@ -1,7 +1,5 @@
 """What was refused, has failed or is not saved never counts as healthy."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

@@ -1,7 +1,5 @@
 """On a snapshot, each advised command either runs there, or says that it is for the live cluster."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterable, Iterator

@@ -1,7 +1,5 @@
 """Routes of routers, nodes and pods that lead to the wrong place."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The commands and links of the docs work. ``tests/lab/ovn_tools`` runs the commands that need ovn-northd."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """What the commands print on the demo as JSON, with ``-o wide``, and in Chinese."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The classifier finds what a search through all flows finds."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

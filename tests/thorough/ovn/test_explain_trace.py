@@ -1,7 +1,5 @@
 """Whole traces explained: recorded ones of two releases without a gap, and a few of them looked at closely."""
 
-from __future__ import annotations
-
 import json
 from functools import cache
 

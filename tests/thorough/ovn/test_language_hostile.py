@@ -1,7 +1,5 @@
 """No text makes the parsers raise anything but their own errors, and no text is too long for them."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

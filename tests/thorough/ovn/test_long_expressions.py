@@ -1,7 +1,5 @@
 """No text is too long for the parsers of matches and actions."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.ovn.language import action_parser, match_parser

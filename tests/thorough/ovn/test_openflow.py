@@ -1,7 +1,5 @@
 """Recorded OpenFlow: every line of a dump, every ofproto/trace."""
 
-from __future__ import annotations
-
 import json
 import lzma
 import re

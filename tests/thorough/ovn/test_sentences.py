@@ -1,7 +1,5 @@
 """Matches and actions in words: the common shapes literally, the rest without loss."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

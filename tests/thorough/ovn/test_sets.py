@@ -1,7 +1,5 @@
 """Sets of connections: their endings, their updates, and their limits."""
 
-from __future__ import annotations
-
 import gzip
 from functools import cache
 from itertools import count

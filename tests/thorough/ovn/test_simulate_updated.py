@@ -1,7 +1,5 @@
 """An updated simulator gives the same traces as a new one for the same database."""
 
-from __future__ import annotations
-
 import random
 import uuid
 from collections.abc import Iterator

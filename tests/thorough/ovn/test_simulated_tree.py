@@ -1,7 +1,5 @@
 """A simulated trace has the tree that the parser of ovn-trace's output makes of its text."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Traces of the real ovn-trace: nothing is lost, and the verdict is the one a person reads."""
 
-from __future__ import annotations
-
 import json
 import lzma
 

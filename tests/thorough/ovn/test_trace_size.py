@@ -1,7 +1,5 @@
 """A megabyte of trace is read and explained, however it is made: many outputs, long chains, lines made to be slow."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import pytest

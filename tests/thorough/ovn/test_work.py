@@ -1,7 +1,5 @@
 """Rules that need too many steps get no result, and those of a large cluster stay below the limits."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """The cells of pods, and their groups."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

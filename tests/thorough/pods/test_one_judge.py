@@ -1,7 +1,5 @@
 """In each recorded cluster, each cell of ``pods`` has the outcome of the trace that Enter opens on it."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

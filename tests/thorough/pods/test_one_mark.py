@@ -1,7 +1,5 @@
 """``pods`` and ``why`` have one mark and one word for each fact about a pod."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The state of each endpoint's network: what decides it, and in which words."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster

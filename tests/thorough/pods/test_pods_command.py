@@ -1,7 +1,5 @@
 """``ko-tui pods`` on the saved model: the state of each pod, the order of the rows, and the groups."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

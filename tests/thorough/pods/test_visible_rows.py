@@ -1,7 +1,5 @@
 """The visible rows get their states before the whole cluster is checked."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.commands.pod_states import visible_rows

@@ -1,7 +1,5 @@
 """Nodes that were not queried and copies that may be stale are reported, and do not count as a yes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import inf
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Who reaches a destination, on the bundled cluster."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from unittest import mock

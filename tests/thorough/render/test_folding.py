@@ -1,7 +1,5 @@
 """Folded lines lose nothing, keep their tones, and fit."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

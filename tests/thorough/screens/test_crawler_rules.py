@@ -1,7 +1,5 @@
 """Each rule of the crawler finds its defect, and accepts the screen without it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import pytest

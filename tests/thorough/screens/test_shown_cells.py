@@ -1,7 +1,5 @@
 """Only cells that differ are sent, and the terminal shows the same as if all were."""
 
-from __future__ import annotations
-
 import pyte
 from hypothesis import given
 from hypothesis import strategies as st

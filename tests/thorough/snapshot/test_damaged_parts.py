@@ -1,7 +1,5 @@
 """A part with a correct checksum and invalid content gets an error that names the file and the part."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io

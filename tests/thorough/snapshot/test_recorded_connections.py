@@ -1,7 +1,5 @@
 """The connections that the demo has recorded, and those that it has not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any

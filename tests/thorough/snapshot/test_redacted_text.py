@@ -1,7 +1,5 @@
 """Redaction of single names, addresses, fields and lines."""
 
-from __future__ import annotations
-
 import re
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_network
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Whole snapshots before and after redaction: no private word or address stays, and every verdict does."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import itertools

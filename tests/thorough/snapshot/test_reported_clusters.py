@@ -1,7 +1,5 @@
 """Saved clusters with faults from public reports: each command names the object at fault."""
 
-from __future__ import annotations
-
 import tarfile
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """A connection without its recording is traced with the hosts that the snapshot has."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """Replay the clusters that ``make test-cluster SAVE=...`` saved, and compare with their real connections."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing
 from functools import cache

@@ -1,7 +1,5 @@
 """Status, pods and why give one verdict on the connections that every pod needs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

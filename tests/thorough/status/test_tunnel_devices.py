@@ -1,7 +1,5 @@
 """The tunnel device and the routes of the kernel datapath, in status, traces and reach."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What a trace says to do next, on the saved model and on short recorded endings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """An OvnFip for a pod is distributed: packets from outside enter on the pod's node, not on the gateway node."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.cli.entry import main

@@ -1,7 +1,5 @@
 """Packets that a real NAT gateway routes back into its VPC: it has a route for the Service range by eth0."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.commands.pods.query import Pods

@@ -1,7 +1,5 @@
 """The MAC address of a neighbour: of a virtual address, and with a southbound database alone."""
 
-from __future__ import annotations
-
 import zipfile
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The rivals of a traced stage, the nearest packet that takes one, and watches."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """The folds, the strip and the pages of step mode, for many kinds of paths."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """The values on the pages of step mode: which stage sets each, and which reads it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

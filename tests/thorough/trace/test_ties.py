@@ -1,7 +1,5 @@
 """A tie between flows with different results leaves the outcome open, whichever of them ovn-trace takes."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

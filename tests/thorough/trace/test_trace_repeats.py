@@ -1,7 +1,5 @@
 """Packets that do not begin a connection: the repeat of a client with session affinity, the reply of a ping."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """The quick tracer and the detailed one give a packet hops with the same effect and basis."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from functools import partial
 from itertools import product

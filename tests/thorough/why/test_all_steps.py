@@ -1,7 +1,5 @@
 """``why POD --all`` on the saved model: the exit status and the steps for each kind of pod."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

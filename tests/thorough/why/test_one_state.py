@@ -1,7 +1,5 @@
 """``pods`` and ``why`` show what ``status`` reports about a pod or a Service, with the same severity."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.source import ExecResult

@@ -1,7 +1,5 @@
 """Why a pod has no network, on the saved model; tests/lab/test_why.py has the steps."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

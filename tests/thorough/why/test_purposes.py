@@ -1,7 +1,5 @@
 """``why OBJECT`` asks whether the object does its job, and a trace names what changed or missed its packet."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Pods with the same symptom and different causes, on saved clusters of the real kube-ovn-controller."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Iterator
 from contextlib import closing

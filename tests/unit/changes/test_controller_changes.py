@@ -1,7 +1,5 @@
 """``changes`` on a saved history of the real kube-ovn-controller, in which each break was made and repaired."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """``changes`` has a line for any difference: each column of the rows that kube-ovn-controller 1.16 wrote is changed."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing

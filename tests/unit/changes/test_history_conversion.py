@@ -3,8 +3,6 @@
 fixtures/history/record-converted.sh recorded the converted file with Open vSwitch 3.5.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import json

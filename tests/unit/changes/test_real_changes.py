@@ -1,7 +1,5 @@
 """``changes`` on the saved history of kube-ovn-controller 1.16."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 

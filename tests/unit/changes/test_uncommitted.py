@@ -1,7 +1,5 @@
 """Raft entries that were discarded, or may have been. See fixtures/raft/README.md."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The command line around its words: help, mistakes, no terminal, and a reader that has enough."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

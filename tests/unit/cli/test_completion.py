@@ -1,7 +1,5 @@
 """What completion offers. tests/integration/e2e/test_shell_completion.py presses Tab in real shells."""
 
-from __future__ import annotations
-
 import os
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The configuration file: its template, and settings of other versions."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

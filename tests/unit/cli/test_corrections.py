@@ -1,7 +1,5 @@
 """A command of kubectl gets a line that can be run as it is."""
 
-from __future__ import annotations
-
 import shlex
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Each name that kubectl accepts for a kind means the same kind in commands, at the prompt and in completion."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """What a kubectl user types works, or gets its correction."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The tools of ``ko-tui mcp``: their parameters, their queries, and how answers are shortened."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

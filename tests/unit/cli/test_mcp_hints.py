@@ -1,7 +1,5 @@
 """The answers of MCP tools name no command-line option."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions

@@ -1,7 +1,5 @@
 """``-n`` is the namespace of pods and Services, as in kubectl; what could not be read is never a verdict."""
 
-from __future__ import annotations
-
 import json
 from typing import Any, NoReturn
 

@@ -1,7 +1,5 @@
 """Files that are nested too deeply: one line that names the file, and exit status 2."""
 
-from __future__ import annotations
-
 import hashlib
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The commands of the plugin of Kube-OVN 1.17 give the queries of ko-tui's own."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.cli.entry import main

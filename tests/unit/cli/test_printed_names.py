@@ -1,7 +1,5 @@
 """Commands take a name as a screen prints it, and the destination in an application's error."""
 
-from __future__ import annotations
-
 import json
 import shlex
 

@@ -1,7 +1,5 @@
 """The steps of long work reach the front end, and end when the work is cancelled."""
 
-from __future__ import annotations
-
 from queue import SimpleQueue
 
 import pytest

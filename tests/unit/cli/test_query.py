@@ -1,7 +1,5 @@
 """A query declares a command once: its parser, its checks, its JSON and its place on the ``:`` line come from it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Annotated, ClassVar, Literal

@@ -1,7 +1,5 @@
 """No output and no file repeats the value of an option that may be secret, wherever it stands in a line."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from pathlib import Path
 

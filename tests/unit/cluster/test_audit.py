@@ -1,7 +1,5 @@
 """The audit log: one line a command, for its owner alone, rotated by size."""
 
-from __future__ import annotations
-
 import json
 import stat
 import threading

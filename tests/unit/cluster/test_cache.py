@@ -1,7 +1,5 @@
 """One flight per question, errors are not kept."""
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time

@@ -1,7 +1,5 @@
 """Lines for a shell ask the cluster that the session asks, whatever is current there."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions

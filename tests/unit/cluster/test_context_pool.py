@@ -1,7 +1,5 @@
 """A query that outlives its session is cancelled; it does not crash."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.source import RequestCancelledError

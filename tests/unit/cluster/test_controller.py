@@ -1,7 +1,5 @@
 """The flags and the release of kube-ovn-controller."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Status, Pods and Flows make no heavy read unasked, and a read that timed out is not repeated."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import pytest

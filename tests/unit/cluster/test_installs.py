@@ -1,8 +1,6 @@
 """Installs other than the chart's default, as tests/support/lab/kube_ovn/installs.py recorded them from
 Kube-OVN 1.16."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """The events of an inventory whose watches fail and recover in any order."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 from ko_tui.backend.access.cluster.inventory import Inventory

@@ -1,7 +1,5 @@
 """The typed kinds of Kubernetes objects."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.kinds.pods import Pod

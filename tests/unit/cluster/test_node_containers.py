@@ -1,7 +1,5 @@
 """The container for a command on a node depends on the rights in the listed pods."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Captured bytes -> lines: real frames built by the book, fed in pieces of any size."""
 
-from __future__ import annotations
-
 import ipaddress
 import struct
 

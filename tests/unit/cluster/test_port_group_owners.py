@@ -1,7 +1,5 @@
 """Policies are found by the names of their rows, on a cluster of the real controller."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any

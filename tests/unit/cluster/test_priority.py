@@ -1,7 +1,5 @@
 """Other work pauses for the foreground, but never keeps it waiting."""
 
-from __future__ import annotations
-
 import threading
 from contextvars import Context, copy_context
 from math import inf

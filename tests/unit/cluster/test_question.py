@@ -1,7 +1,5 @@
 """One question sees one set of facts."""
 
-from __future__ import annotations
-
 from contextvars import Context
 from itertools import count
 

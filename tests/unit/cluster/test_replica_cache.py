@@ -1,7 +1,5 @@
 """The disk cache of the databases is private and limited, and a damaged file is never used."""
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Facts and state that outlast a model are renewed by time, by a refresh, and for a second reading."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from functools import partial

@@ -1,7 +1,5 @@
 """A place that never answers holds up nobody, once most of the others have answered. A slow one is still heard."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 from concurrent import futures

@@ -1,7 +1,5 @@
 """A container that runs is read, ready or not."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """States that have the symptom of one cause, and another cause. Those that need ovn-northd are in the lab tests."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

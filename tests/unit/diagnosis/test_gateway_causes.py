@@ -1,7 +1,5 @@
 """Next hops, exceptions of policies, router links and endpoint selection, each with one change to a saved cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

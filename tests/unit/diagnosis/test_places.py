@@ -1,7 +1,5 @@
 """The rules of a diagnosis, each with plain facts and without a cluster."""
 
-from __future__ import annotations
-
 from itertools import permutations
 from typing import Any
 

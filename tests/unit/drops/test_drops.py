@@ -1,7 +1,5 @@
 """Reading the drop counters of a node: which flows are asked for, and what else has dropped packets."""
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from unittest.mock import patch
@@ -13,7 +11,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.access.guard.tables import ALL_FLOWS
-from ko_tui.backend.access.source import Cancel, PodRef
+from ko_tui.backend.access.source import Cancel, NotInSnapshotError, PodRef
 from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops, new_packets, read_drop_counters
 from ko_tui.backend.commands.drops.rules import CookieRows, RuleResolver, stand_in_flow
 from ko_tui.backend.model.facts.drop_counters import (
@@ -227,8 +225,6 @@ def test_a_flow_that_was_replaced_counts_from_zero() -> None:
 
 
 def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    from ko_tui.backend.access.source import NotInSnapshotError
-
     def gone(*_: object, **__: object) -> None:
         raise NotInSnapshotError("ovs-ofctl was not run when this cluster was saved.")
 

@@ -1,7 +1,5 @@
 """The kernel's counters in ``drops``, from outputs that were recorded under Linux 6.1."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

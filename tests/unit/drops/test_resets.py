@@ -1,7 +1,5 @@
 """Counts over several readings, while flows are replaced."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from itertools import product
 

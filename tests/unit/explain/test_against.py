@@ -1,7 +1,5 @@
 """Matches held against packets without a database: true, false, or not known."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

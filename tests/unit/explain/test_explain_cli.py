@@ -1,7 +1,5 @@
 """``ko-tui explain`` run as a person runs it, without a cluster."""
 
-from __future__ import annotations
-
 import io
 import json
 import sys

@@ -1,7 +1,5 @@
 """Rows of Logical_Flow in every form that ovn-sbctl prints say what lflow-list says."""
 
-from __future__ import annotations
-
 import io
 import json
 import sys

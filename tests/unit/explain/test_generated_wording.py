@@ -1,7 +1,5 @@
 """Generated descriptions of flows read as short, separate facts."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.ovn.explain.actions import action_sentences

@@ -1,7 +1,5 @@
 """Terms of OVN are looked up by their names."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Pasted lines of the kernel's log, recorded under Linux 6.1 or quoted in public reports."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text

@@ -1,7 +1,5 @@
 """``ko-tui explain`` on the output of kubectl, and on the files that it is saved in."""
 
-from __future__ import annotations
-
 import gzip
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Checking matches and actions from the command line."""
 
-from __future__ import annotations
-
 import io
 import json
 from collections.abc import Callable, Iterable

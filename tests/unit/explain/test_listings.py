@@ -1,7 +1,5 @@
 """A pasted listing is not explained. It gets one line, and does not spoil the outputs around it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

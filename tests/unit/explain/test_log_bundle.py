@@ -1,7 +1,5 @@
 """``ko-tui explain`` on the folder of ``kubectl ko log``, on archives of it, and on rotated logs."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import lzma

@@ -1,7 +1,5 @@
 """A log line is read with its context: later lines, the error that it wraps, and its prefix."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.ovn.explain.clues import line_clue, sentences, text_clues

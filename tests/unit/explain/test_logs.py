@@ -1,7 +1,5 @@
 """``ko-tui explain`` on logs: the messages that people quote in public reports, each with its meaning."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

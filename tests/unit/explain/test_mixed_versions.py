@@ -1,7 +1,5 @@
 """Outputs of Debian's OVN 26.09, alone and with parts of 25.03, on one switch with a load balancer and a router."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.commands.explain.text import explain_text

@@ -1,7 +1,5 @@
 """Rows that Kube-OVN did not write are named by their external IDs and well-known names."""
 
-from __future__ import annotations
-
 import lzma
 from contextlib import closing
 from pathlib import Path

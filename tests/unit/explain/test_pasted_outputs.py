@@ -1,7 +1,5 @@
 """``ko-tui explain`` on outputs as people paste them: the first line tells the truth about the packet."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Which tables set and read a register comes from the flows."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from functools import cache

@@ -1,7 +1,5 @@
 """``ko-tui explain`` on what bug reports contain: events, logs and error chains."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

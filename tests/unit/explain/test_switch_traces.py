@@ -1,7 +1,5 @@
 """A pasted ``ofproto/trace`` gets a reason, named tables and registers."""
 
-from __future__ import annotations
-
 import json
 import lzma
 import re

@@ -1,7 +1,5 @@
 """``explain`` lists pipelines, gives a table an example, and looks up sets, as ``whois`` does."""
 
-from __future__ import annotations
-
 import json
 from contextlib import closing
 from itertools import groupby

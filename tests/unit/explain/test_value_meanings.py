@@ -1,7 +1,5 @@
 """A value is explained as that value, and not by the name of its register or table."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.cli.entry import main

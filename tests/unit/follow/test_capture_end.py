@@ -1,7 +1,5 @@
 """Whether a capture is complete, by how tcpdump ended."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.runner import CommandRun

@@ -1,7 +1,5 @@
 """A conntrack table or zone at its limit, whose count dips whenever an entry expires."""
 
-from __future__ import annotations
-
 from unittest import mock
 
 import pytest

@@ -1,7 +1,5 @@
 """Firewall rules and failed reads. The fixtures are what iptables-nft-save 1.8.9 printed after real packets."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from contextlib import closing

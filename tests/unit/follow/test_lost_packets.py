@@ -1,7 +1,5 @@
 """Which packets are captured, and which may be compared between nodes whose captures began and ended apart."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """TCP segments that are lost, joined, split or sent again, from the bytes of captured packets to the headline."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Sequence
 from unittest import mock

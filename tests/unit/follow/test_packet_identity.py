@@ -1,7 +1,5 @@
 """IPv6 has no identification field, so other fields must tell the packets of a connection apart."""
 
-from __future__ import annotations
-
 from socket import IPPROTO_TCP
 
 from ko_tui.backend.model.packets.decode import _ipv6_identification

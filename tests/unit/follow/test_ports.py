@@ -1,7 +1,5 @@
 """Losses at the node's end of a veth. The fixtures are what tc 6.1 printed under Linux 6.1, for ports v1 and v2."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -5,8 +5,6 @@ node has a capture of all its interfaces, and its commands with their outputs fr
 The list of tc filters is from another recording of the same kind of filter, in tests/fixtures/tc.
 """
 
-from __future__ import annotations
-
 import json
 import lzma
 from base64 import b64decode

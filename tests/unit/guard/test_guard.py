@@ -1,7 +1,5 @@
 """The read-only policy: what it lets through, what it refuses, and that near misses of the former are the latter."""
 
-from __future__ import annotations
-
 import re
 import shlex
 
@@ -9,6 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from ko_tui.backend.access.cluster.long_running import long_command
 from ko_tui.backend.access.guard import tables
 from ko_tui.backend.access.guard.check import check, check_argv, guard_for
 from ko_tui.backend.access.guard.checkers import CHECKERS
@@ -21,8 +20,13 @@ from ko_tui.backend.access.guard.tables import (
     LIST_SOCKETS,
     find_fixed,
 )
+from ko_tui.backend.access.replicas.leader import role_command
+from ko_tui.backend.access.replicas.replicator import backup_argv
+from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
 from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS
-from ko_tui.backend.model.packets.capture import CaptureRequest
+from ko_tui.backend.commands.ko.database import backup
+from ko_tui.backend.commands.ko.log import archive as logs
+from ko_tui.backend.model.packets.capture import CaptureRequest, tcpdump_argv
 from ko_tui.errors import PolicyRefusal
 from tests.support.folders import FIXTURES
 
@@ -271,14 +275,6 @@ def test_the_guard_refuses_everything_else(argv: tuple[str, ...]) -> None:
 
 def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
     """Each way of building an argv in the backend: a change there must not meet the guard only on a cluster."""
-    from ko_tui.backend.access.cluster.long_running import long_command
-    from ko_tui.backend.access.replicas.leader import role_command
-    from ko_tui.backend.access.replicas.replicator import backup_argv
-    from ko_tui.backend.access.replicas.row_query import RowQuery, query_argv
-    from ko_tui.backend.commands.ko.database import backup
-    from ko_tui.backend.commands.ko.log import archive as logs
-    from ko_tui.backend.model.packets.capture import tcpdump_argv
-
     where = ("name=ovn-default",)
     capture = long_command(("nsenter", "--net=/run/netns/a", *tcpdump_argv("eth0", CAPTURE)), 60)
     argvs = [

@@ -1,7 +1,5 @@
 """Without --allow-write every command passes the guard, and the tests notice one that does not."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

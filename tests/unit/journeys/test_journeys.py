@@ -3,8 +3,6 @@
 Queries finish before the call that starts them returns, so no thread decides what is shown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """``acl-sample``: the ACL or the drop behind the number of a sample."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """``ko-tui nb status`` says what is wrong with the database, not only with its members."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

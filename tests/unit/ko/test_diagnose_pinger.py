@@ -1,7 +1,5 @@
 """What kube-ovn-pinger prints (kube-ovn pkg/pinger/ping.go, pkg/util), as checks."""
 
-from __future__ import annotations
-
 from ko_tui.backend.commands.ko.diagnose.pinger import parse_pinger_output
 from tests.support.folders import ROOT
 

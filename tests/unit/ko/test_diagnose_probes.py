@@ -1,7 +1,5 @@
 """The probes of ``diagnose subnet --allow-write`` when the cluster gives them no ready pod."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

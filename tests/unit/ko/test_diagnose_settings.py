@@ -1,7 +1,5 @@
 """Which nodes ``diagnose`` checks the settings of, and what it reports about the others."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from types import SimpleNamespace
 from typing import Any

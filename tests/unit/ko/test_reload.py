@@ -1,7 +1,5 @@
 """A reload waits for the pods that were there before, not for those that were down."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 import pytest

@@ -1,7 +1,5 @@
 """A restore starts only if ovn-central will come back on the nodes that have its files."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A restore is killed before and after each single thing it does; it then goes on, or is undone."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from pathlib import Path
 

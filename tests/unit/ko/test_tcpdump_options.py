@@ -1,7 +1,5 @@
 """tcpdump's own spellings of options, after ``ko-tui tcpdump``."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.commands.ko.tcpdump.options import translate_options

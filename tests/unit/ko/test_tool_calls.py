@@ -1,7 +1,5 @@
 """Calls of the tools by their words: what the policy is asked, and what is said of a call that is none."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.tool_calls import prepare_call

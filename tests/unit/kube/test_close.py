@@ -1,7 +1,5 @@
 """Closing the client while other threads use it, as happens when the app quits."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """The frame reader gives the same pieces however the bytes are cut."""
 
-from __future__ import annotations
-
 import itertools
 import json
 

@@ -1,7 +1,5 @@
 """Kubeconfig as kubectl reads it: order of files, merging, paths, contexts, impersonation."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Objects with null where others leave a field out."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.kube.decoding import decode, object_decoder

@@ -1,7 +1,5 @@
 """How long ko-tui pauses after a 429."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The demo, for each test to change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

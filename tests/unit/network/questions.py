@@ -1,7 +1,5 @@
 """Faults of default/web-1 and its node, and questions about them."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.model.checks import CheckResult, check_all, check_subjects
 from ko_tui.backend.model.model import Model

@@ -1,7 +1,5 @@
 """The notation of an address changes no answer."""
 
-from __future__ import annotations
-
 import json
 import re
 from ipaddress import IPv6Address

@@ -1,7 +1,5 @@
 """The backends in EndpointSlices."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Which faults can explain a problem, and which packets a problem concerns."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """The log of kube-ovn-cni shows a problem only if failures repeat."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

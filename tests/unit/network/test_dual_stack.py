@@ -1,7 +1,5 @@
 """An object with two IP families counts once, and a connection stays in its family."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.kinds.services import Service

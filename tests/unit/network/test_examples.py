@@ -1,7 +1,5 @@
 """The recorded findings of each problem's example. After an intended change, run ``make record`` and read the diff."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Endpoints that OVN's health check keeps out of a load balancer."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Which pods are read inside, and which of them may lack their address."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Routes from other zones that are no problem."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.model.checks import check_subjects

@@ -1,7 +1,5 @@
 """A connection from outside to a Service that has an lb-svc pod."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.snapshot.source import demo_path

@@ -1,7 +1,5 @@
 """Which counters and tables of a node are a problem."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock
 
 import pytest

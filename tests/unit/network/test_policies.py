@@ -1,7 +1,5 @@
 """Policies of every kind, decoded to one form."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

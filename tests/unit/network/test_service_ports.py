@@ -1,7 +1,5 @@
 """A Service is judged port by port."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

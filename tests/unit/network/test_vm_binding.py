@@ -1,7 +1,5 @@
 """The port of a VM may be on another node than its pod only because of a migration."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Any
 

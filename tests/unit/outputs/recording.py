@@ -3,8 +3,6 @@
 After a wanted change, run ``make record``, read ``git diff``, and commit the files with the change.
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Callable, Iterator, Mapping

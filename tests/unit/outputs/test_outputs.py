@@ -1,7 +1,5 @@
 """What each command prints on the demo, as English text. Wording is checked here, and not in other tests."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.unit.outputs.commands import TEXT_ONLY, WITH_JSON

@@ -1,7 +1,5 @@
 """The catalogue is complete: every stage, register, field and action of every release."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,7 +1,5 @@
 """Datapath flows as they were recorded, and what datapath actions do."""
 
-from __future__ import annotations
-
 import json
 import lzma
 from functools import cache

@@ -1,7 +1,5 @@
 """What a device does with a packet. Not every kernel has these queues and actions, so their texts are given."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.runner import CommandRun

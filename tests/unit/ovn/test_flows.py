@@ -1,7 +1,5 @@
 """Recorded lflow-list output: every flow is there, whatever the pieces it comes in."""
 
-from __future__ import annotations
-
 import lzma
 import re
 from functools import cache

@@ -1,7 +1,5 @@
 """The file of a running server: only committed entries count, however its bytes arrive."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -2,8 +2,6 @@
 
 # ruff: noqa: E501
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.ovn.language.action_parser import parse

@@ -1,7 +1,5 @@
 """What the match language takes and refuses, with the place of the error."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.ovn.language.lexer import Format

@@ -1,7 +1,5 @@
 """Every flow that ovn-northd wrote parses, prints, and parses again to the same trees."""
 
-from __future__ import annotations
-
 from typing import get_args
 
 import pytest

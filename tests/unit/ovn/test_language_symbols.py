@@ -1,7 +1,5 @@
 """The symbol tables agree with themselves and with what the releases define."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.ovn.language import match as expression

@@ -1,7 +1,5 @@
 """A load balancer for local backends is evaluated on the node where it runs."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 

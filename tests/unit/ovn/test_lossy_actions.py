@@ -1,7 +1,5 @@
 """Each of OVN's actions is evaluated, cannot lose the packet, or is reported. Source: ovn-sb(5) of 26.09."""
 
-from __future__ import annotations
-
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.lossy_actions import lossy_actions
 from ko_tui.ovn.language.action_forms import ALL_FORMS

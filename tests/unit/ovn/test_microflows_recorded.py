@@ -1,7 +1,5 @@
 """For every predicate and field, the simulator accepts the microflows that the real ovn-trace accepted."""
 
-from __future__ import annotations
-
 import json
 import lzma
 import re

@@ -1,7 +1,5 @@
 """A mirror's copy is not the packet."""
 
-from __future__ import annotations
-
 import gzip
 
 import pytest

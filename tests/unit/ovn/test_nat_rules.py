@@ -1,7 +1,5 @@
 """The NAT rules of a gateway, as iptables-save(8) prints them with counters."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Packets in the rules that kube-proxy 1.34 and kube-ovn-cni 1.16.2 installed on the node 172.18.0.12."""
 
-from __future__ import annotations
-
 import json
 import lzma
 from collections.abc import Mapping

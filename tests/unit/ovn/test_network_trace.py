@@ -1,7 +1,5 @@
 """Where ovn-trace is known to be wrong, the verdict is that of the network, with a line that says so."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from pathlib import Path

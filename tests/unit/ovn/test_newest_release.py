@@ -1,7 +1,5 @@
 """What OVN 26.09 does differently. The scripts in findings/ show each with the real programs."""
 
-from __future__ import annotations
-
 import gzip
 
 import pytest

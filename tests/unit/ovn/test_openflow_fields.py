@@ -1,7 +1,5 @@
 """OpenFlow has the names and values of logical flows. The recordings are of one node with OVN 25.03.0 and OVS 3.5.0."""
 
-from __future__ import annotations
-
 import lzma
 from textwrap import indent
 

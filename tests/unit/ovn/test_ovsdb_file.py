@@ -1,7 +1,5 @@
 """Reading OVSDB files: the recorded ones, live logs with differences, raft files, and broken ones."""
 
-from __future__ import annotations
-
 import hashlib
 import io
 import json

@@ -1,7 +1,5 @@
 """Changes of rows make a new database."""
 
-from __future__ import annotations
-
 from ko_tui.ovn.ovsdb.database import Database, Table
 from ko_tui.ovn.ovsdb.schema import columns_of
 

@@ -1,7 +1,5 @@
 """From a stage hint to the northbound row to the Kubernetes object, and names told back."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

@@ -1,7 +1,5 @@
 """The packet's two spellings say the same, and hostile names do not get into them."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The parsers read the same state from each version of the programs: see ``tests/support/program_outputs.py``."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import ssl

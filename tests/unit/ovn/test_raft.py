@@ -1,7 +1,5 @@
 """Recorded cluster/status of every kind."""
 
-from __future__ import annotations
-
 import json
 import lzma
 from collections import Counter

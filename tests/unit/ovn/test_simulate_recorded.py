@@ -1,7 +1,5 @@
 """The simulator gives what the real ovn-trace of OVN 22.03.8 and 25.03.3 gave, byte for byte."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

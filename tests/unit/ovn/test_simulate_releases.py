@@ -1,7 +1,5 @@
 """What ovn-trace does differently from release to release, on flows written by hand (utilities/ovn-trace.c)."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import sys

@@ -1,7 +1,5 @@
 """Conntrack marks a packet with the kind of translation that it has applied."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.ovn.simulate.conntrack import ConnectionKey, Ct, Eth, _translate

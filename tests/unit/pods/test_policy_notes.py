@@ -1,7 +1,5 @@
 """Which policies and ACLs are named as limiting a pod. ``tests/lab/test_changed_pods.py`` has real packets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """A failed read of the rules for later packets is not taken for their absence."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

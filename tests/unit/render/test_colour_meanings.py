@@ -1,7 +1,5 @@
 """Each colour has one meaning, in both themes."""
 
-from __future__ import annotations
-
 from itertools import combinations
 
 import pytest

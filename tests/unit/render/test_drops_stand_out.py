@@ -1,7 +1,5 @@
 """A drop differs from an allow by its sign and by its hue, wherever both are listed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Colouring a line changes none of its text."""
 
-from __future__ import annotations
-
 from ko_tui.render.highlight import highlight
 
 

@@ -1,7 +1,5 @@
 """The Pygments lexers: every recorded text is coloured whole, without an error token."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Lines on the terminal: columns as wide as their cells, and signs that the output can show."""
 
-from __future__ import annotations
-
 import io
 
 import pytest

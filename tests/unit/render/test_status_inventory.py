@@ -1,7 +1,5 @@
 """The nodes and the tree of subnets on the Status screen, also of a large cluster."""
 
-from __future__ import annotations
-
 import pytest
 from rich.cells import cell_len
 

@@ -1,7 +1,5 @@
 """The answer of a table gets the width, its text wraps where lines are free, and names stay apart."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.render.cells import CellWriter, share_rows, short_hosts

@@ -1,7 +1,5 @@
 """A ``:`` command is read by the parser of the shell, and no option of it is ignored."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

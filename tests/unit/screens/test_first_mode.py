@@ -1,7 +1,5 @@
 """Where the screen begins on what people already have."""
 
-from __future__ import annotations
-
 import gzip
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Looking for lines in slices finds what looking at all of them finds, in the order in which n and N go."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """Where the cursor of a table goes when a new row arrives above it."""
 
-from __future__ import annotations
-
 import pytest
 from textual.app import App
 

@@ -1,7 +1,5 @@
 """Background tasks leave time for keys."""
 
-from __future__ import annotations
-
 import sys
 
 from ko_tui.screens.frame.tasks import short_switch_interval

@@ -1,7 +1,5 @@
 """What matters less is drawn quieter than the rest, and can still be read."""
 
-from __future__ import annotations
-
 import pytest
 from rich.color import ColorSystem
 from textual.color import Color

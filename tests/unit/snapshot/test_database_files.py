@@ -1,7 +1,5 @@
 """The two database files, or their folder, open as one cluster."""
 
-from __future__ import annotations
-
 import gzip
 import shutil
 import zipfile

@@ -1,7 +1,5 @@
 """Redaction leaves out free text, even if it has only common words and short numbers."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A snapshot keeps only the sockets and conntrack entries of its recorded connections."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.guard.tables import LIST_CONNTRACK, LIST_SOCKETS
 from ko_tui.backend.commands.snapshot.own_traffic import only_own_traffic
 

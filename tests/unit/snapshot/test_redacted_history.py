@@ -3,8 +3,6 @@
 fixtures/history/record-deleted.sh recorded it.
 """
 
-from __future__ import annotations
-
 import io
 from functools import cache
 from random import Random

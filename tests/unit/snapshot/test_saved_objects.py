@@ -1,7 +1,5 @@
 """What a snapshot leaves out of the objects that it saves."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

@@ -1,7 +1,6 @@
 """Snapshots: saved from a real (scratch) OVN, opened again, and hostile files refused."""
 
-from __future__ import annotations
-
+import hashlib
 import io
 import json
 import os
@@ -45,8 +44,6 @@ def archive(
     **changes: Any,
 ) -> bytes:
     """A .kosnap of these members, with a right manifest unless ``changes`` say otherwise."""
-    import hashlib
-
     listed = {n: {"size": len(c), "sha256": hashlib.sha256(c).hexdigest()} for n, c in content_of.items()}
     whole = (
         {"format": FORMAT, "taken_at": "2026-01-01", "members": listed, **changes}

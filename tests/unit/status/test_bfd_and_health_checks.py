@@ -1,7 +1,5 @@
 """What findings/health-check-from-gateway-address.sh shows, put into the saved real cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 from uuid import uuid4

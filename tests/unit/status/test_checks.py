@@ -1,7 +1,5 @@
 """The keys and facts of findings, and reports of them."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

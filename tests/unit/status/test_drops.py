@@ -1,7 +1,5 @@
 """Which rules drop now, which of them are new, and which flows are not OVN's."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

@@ -1,7 +1,5 @@
 """The pods of a NAT gateway and of a LoadBalancer, as recorded with the controller and the scripts of Kube-OVN 1.16."""
 
-from __future__ import annotations
-
 import copy
 import json
 from collections.abc import Sequence

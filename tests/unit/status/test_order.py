@@ -1,7 +1,5 @@
 """The order of findings that are equally serious."""
 
-from __future__ import annotations
-
 from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.rules import evaluate_health
 from ko_tui.backend.model.checks import CheckResult

@@ -1,7 +1,5 @@
 """Which nodes a repeated status queries, and how many commands that takes each minute."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 
 import pytest

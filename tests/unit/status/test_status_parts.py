@@ -1,7 +1,5 @@
 """The parts of Status: no tick for what was not checked, and no line for time that was not observed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

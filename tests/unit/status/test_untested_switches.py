@@ -1,7 +1,5 @@
 """Untested switches of the chart are named in a note."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.model.model import Model

@@ -1,7 +1,5 @@
 """Causes in the objects that look like a fault of a component: a wrong address, pool or Vpc."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any

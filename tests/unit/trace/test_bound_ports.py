@@ -1,7 +1,5 @@
 """A southbound database alone: its ports are found, and a trace is the one that the whole snapshot gives."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

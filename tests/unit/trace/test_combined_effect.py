@@ -1,7 +1,5 @@
 """The effect on connections that take any of several paths."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.paths.connection.explanation import combined_effect

@@ -1,7 +1,5 @@
 """Two traces held against each other: whose packet they are makes no difference, another flow does."""
 
-from __future__ import annotations
-
 import json
 import re
 from math import inf

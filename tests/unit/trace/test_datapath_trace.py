@@ -1,7 +1,5 @@
 """The packet within recorded OpenFlow traces, datapath actions in words, and where two ways part."""
 
-from __future__ import annotations
-
 import json
 import lzma
 

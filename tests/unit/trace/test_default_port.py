@@ -1,7 +1,5 @@
 """The shell and the form give the same packet for the same words."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.connection import Cluster

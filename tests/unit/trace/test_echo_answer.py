@@ -1,7 +1,5 @@
 """OVN's own reply to a ping comes through rules that let no new connection in."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.paths.connection.tracing import trace_request

@@ -1,7 +1,5 @@
 """Two flows of equal priority that match the same packet: which one a node takes is not defined."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """An external address needs the ARP requests of the physical router. The lab checks that with real ones."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.paths.connection.round_trip import follow_connections

@@ -1,7 +1,5 @@
 """Traces that leave for another cluster, on the databases of two zones that a real ovn-ic joined."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import tarfile

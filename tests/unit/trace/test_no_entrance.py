@@ -1,7 +1,5 @@
 """The error for a packet from outside that finds no way into the cluster."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

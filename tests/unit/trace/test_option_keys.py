@@ -1,7 +1,5 @@
 """Options of the command line that a note names, as keys on the screen."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.render.trace.verdict import replace_options_with_keys

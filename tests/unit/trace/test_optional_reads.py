@@ -1,7 +1,5 @@
 """The reads that add to a trace: the objects behind its flows, the labels of a peer, and gateway pods."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """A run of ovn-trace that ended badly, told as what it was."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.access.cluster.runner import CommandRun

@@ -1,7 +1,5 @@
 """Rules about a path whose conditions seldom differ in a whole trace. Each gets only the facts that it reads."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace as Facts
 
 import pytest

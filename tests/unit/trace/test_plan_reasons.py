@@ -1,7 +1,5 @@
 """The reasons that a plan gives for its fields, and the states of conntrack with which it is simulated."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Plans and replies made from the saved model."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec import structs
 

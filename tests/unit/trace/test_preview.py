@@ -1,7 +1,5 @@
 """The preview of the trace form on a live cluster: the verdict of the flows, without a request."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The probe looks up a name as glibc does with the kubelet's resolv.conf, and stops when it is cancelled."""
 
-from __future__ import annotations
-
 import re
 from inspect import unwrap
 from typing import Any

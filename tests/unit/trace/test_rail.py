@@ -1,7 +1,5 @@
 """The rail of a trace: what each stage did, where it opens, and how registers flow."""
 
-from __future__ import annotations
-
 from functools import cache
 
 import pytest

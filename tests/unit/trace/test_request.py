@@ -1,7 +1,5 @@
 """The one-line form, as kubectl ko has it and as experts write it."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_line

@@ -1,7 +1,5 @@
 """Packets through the NAT gateway of a VPC in a saved cluster, by the objects that ask for its rules."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Any
 

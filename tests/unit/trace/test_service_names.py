@@ -1,7 +1,5 @@
 """A trace resolves the name of a Service as DNS does for its source."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

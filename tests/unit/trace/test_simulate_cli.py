@@ -1,7 +1,5 @@
 """``ko-tui trace`` on saved databases, as a person runs it."""
 
-from __future__ import annotations
-
 import io
 import json
 from pathlib import Path

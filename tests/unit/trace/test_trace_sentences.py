@@ -1,7 +1,5 @@
 """Sentences of single stages, on the saved model."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

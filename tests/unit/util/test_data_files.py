@@ -1,7 +1,5 @@
 """Data files of the package are parsed once, and again when they change."""
 
-from __future__ import annotations
-
 import os
 import sys
 import tomllib

@@ -1,7 +1,5 @@
 """The reader of inputs: the ends of its parts, and its limits on counts."""
 
-from __future__ import annotations
-
 import gzip
 from io import BytesIO
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Regular expressions that are compiled at their first use."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

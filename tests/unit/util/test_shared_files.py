@@ -1,7 +1,5 @@
 """Files that several threads or processes write to."""
 
-from __future__ import annotations
-
 import tarfile
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """YAML whose aliases expand beyond a limit is refused in one line, wherever YAML is read."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

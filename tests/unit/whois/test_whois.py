@@ -1,7 +1,5 @@
 """Who has an address, on the saved model with some more objects."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import Any
 from unittest.mock import patch

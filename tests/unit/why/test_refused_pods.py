@@ -1,7 +1,5 @@
 """``why`` and ``pods`` on saved clusters of the real kube-ovn-controller."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

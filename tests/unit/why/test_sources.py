@@ -1,7 +1,5 @@
 """``why DESTINATION PORT``, as a program calls it."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.why.query import Why

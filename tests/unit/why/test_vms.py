@@ -1,7 +1,5 @@
 """What the guest of a VM is offered, and which NIC the commands use."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

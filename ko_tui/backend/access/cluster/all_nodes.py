@@ -1,7 +1,5 @@
 """Run commands on many nodes in parallel, so that an unresponsive node does not delay the others."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from contextlib import nullcontext

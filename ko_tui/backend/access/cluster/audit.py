@@ -4,8 +4,6 @@ The files are in the state directory of this machine, have mode 0600, and are ro
 work have a file of their own: an open screen would push everything else out of the log within hours.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

@@ -3,8 +3,6 @@
 Background work sends no packets into the network, and does not repeat a read that has overloaded a database.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -1,7 +1,5 @@
 """Split the output of the script in ``guard/batch.py`` into the results of its commands."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 

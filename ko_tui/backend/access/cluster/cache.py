@@ -1,7 +1,5 @@
 """A cache of what was read from a cluster."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Hashable
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """The workloads of Kube-OVN."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.pods import CENTRAL

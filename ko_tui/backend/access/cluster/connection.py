@@ -1,7 +1,5 @@
 """One cluster, live or saved: its pods, the leaders of its databases, commands in pods, and rows of OVN tables."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """A thread pool that passes on the caller's context."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextvars import copy_context

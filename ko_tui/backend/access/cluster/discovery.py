@@ -1,7 +1,5 @@
 """Wait for a pod or a leader that is missing, as ``--discovery-timeout`` asks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 

@@ -3,8 +3,6 @@
 The addresses of a NIC are in Kube-OVN's annotations ``<provider>.kubernetes.io/<key>`` (kube-ovn pkg/util/const.go).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from sys import intern

@@ -5,8 +5,6 @@ functions then run together, and the functions are called again. So the number o
 need the result of an earlier one, never on timing.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple

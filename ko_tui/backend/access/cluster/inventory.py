@@ -1,7 +1,5 @@
 """The inventory: all endpoints of a cluster, from its pods, nodes and Services."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from concurrent.futures import Executor
 from itertools import chain

@@ -1,7 +1,5 @@
 """Keep an inventory current, from the watches of its kinds."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator, Mapping
 from itertools import chain

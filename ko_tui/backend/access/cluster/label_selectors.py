@@ -1,7 +1,5 @@
 """Label and field selectors of Kubernetes, as LabelSelector objects and as text."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypedDict

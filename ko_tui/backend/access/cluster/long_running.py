@@ -5,8 +5,6 @@ wrapped in timeout(1) with a limit whose fraction of a second is random. That ma
 pkill(1) ends only that process.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Sequence

@@ -3,8 +3,6 @@
 The cache and the model keep these errors with each value, and note them again for each of its readers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -5,8 +5,6 @@ optional. The tag of an image does not show which is the case, and during an upg
 Source: the charts and dist/images/Dockerfile.base of Kube-OVN v1.17.6.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 

@@ -7,8 +7,6 @@ watch is lost or refused is not used: each question then requests what it needs.
 Outside of a question, and after a write, every read goes to the API server.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """A list of Kubernetes objects in memory, which answers gets and selectors as the API server would."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from typing import NamedTuple

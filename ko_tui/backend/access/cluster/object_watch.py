@@ -1,7 +1,5 @@
 """Keep the objects of one scope current with a watch."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from math import inf

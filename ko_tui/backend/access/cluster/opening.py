@@ -4,8 +4,6 @@ The question keeps the results, and errors are left to the code that needs them.
 the pool. An exec uses up its connection, so each of them saves a later exec the handshakes of TCP and TLS.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple

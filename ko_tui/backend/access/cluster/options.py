@@ -1,12 +1,10 @@
 """The options of a session. This module imports little, so that a refused command ends quickly."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
+lazy import argparse
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -18,10 +16,6 @@ from ko_tui.errors import ConflictingOptionsError, UsageError
 from ko_tui.texts.i18n import tr
 from ko_tui.util.durations import parse_duration
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    import argparse
-
 
 # Matches after "kubectl" if ovn-central is named before the next kubectl command. Such a command needs the context
 # of --central-context, because ovn-central then runs in another cluster.

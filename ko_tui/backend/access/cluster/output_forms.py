@@ -1,7 +1,5 @@
 """The forms of the output of fixed commands. A parser skips what it does not know, so the form is checked first."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -1,9 +1,8 @@
 """The namespace and pods of Kube-OVN, found by the labels of its charts (1.10 to 1.16)."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
+lazy import difflib
 
 from ko_tui.backend.access.kinds.containers import ContainerStatus
 from ko_tui.backend.access.kinds.pods import Pod
@@ -231,8 +230,6 @@ def _not_ready(pods: Sequence[Pod], node: str, daemon: str) -> ComponentNotFound
 
 def _no_pod_on_node(pods: Sequence[KubeObject], node: str, daemon: str) -> ComponentNotFoundError:
     """Return the error for a node without a pod. It suggests other nodes, those with a similar name first."""
-    import difflib  # only this error needs it
-
     others = sorted({Pod(pod).node for pod in pods} - {""})
     similar = difflib.get_close_matches(node, others, MAX_SUGGESTED_NODES, 0.6)
     others.sort(key=lambda other: (node not in other, other not in similar))

@@ -4,8 +4,6 @@ Within :func:`question`, a fact that was read stays valid until the question end
 waits for a change, or is about to make one, leaves the question with :func:`fresh_facts`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -4,8 +4,6 @@ Pods, nodes and Kube-OVN's objects are in the tenant cluster. Only ovn-central a
 cluster.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Any

@@ -3,8 +3,6 @@
 A screen keeps the results of members and nodes for minutes. Any later read that fails is evidence against them.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 from math import inf

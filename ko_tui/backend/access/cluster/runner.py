@@ -1,7 +1,5 @@
 """Run commands in pods, and send writes. Each passes the guard and is written to the audit log here."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Sequence
 from textwrap import shorten

@@ -1,7 +1,5 @@
 """The writes that a session has sent, and the report on them when a command stops."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """The inventory of a southbound database without Kubernetes objects, from its Port_Binding table (ovn-sb(5))."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@
 interconnection database, and the others in the Open vSwitch container of a node (kube-ovn dist/images/kubectl-ko).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Literal

@@ -1,7 +1,5 @@
 """Failures of the OVN and OVS tools."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.output_forms import unknown_line
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.errors import ClusterError

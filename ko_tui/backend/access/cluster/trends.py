@@ -1,7 +1,5 @@
 """The counts of the last status queries in this process, for rules on growth."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping
 from itertools import pairwise

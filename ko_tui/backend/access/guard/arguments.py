@@ -3,8 +3,6 @@
 Options must be written in full, because getopt accepts abbreviations: ``--log-f=PATH`` would write a file.
 """
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The script that runs several small reads with one exec, and its arguments."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from functools import lru_cache

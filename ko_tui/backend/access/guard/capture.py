@@ -5,8 +5,6 @@ Its arguments are INTERFACE SNAPLEN COUNT DIRECTION FILTER, where a COUNT of 0 m
 it writes the header once the filter is set, and reports the missed packets when it ends.
 """
 
-from __future__ import annotations
-
 import json
 
 # In immediate mode each packet takes a slot of the snapshot length, so large ones leave room for too few.

@@ -5,8 +5,6 @@ confirms them first. Options that name files, servers or daemons are refused in 
 allows only a short list. The guard prevents mistakes; access control is the job of RBAC (``ko-tui rbac``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 
 from msgspec import Struct

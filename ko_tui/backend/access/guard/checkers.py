@@ -4,8 +4,6 @@ A checker takes the tool's name, its arguments, and ``write``, which allows comm
 the arguments that may run, or raises RefusedError.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Container, Sequence

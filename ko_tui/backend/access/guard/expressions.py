@@ -5,8 +5,6 @@ expressions and the checkers are built from the same tables, and tests compare t
 so of the OVSDB transactions that the guard allows, they match only the form that ko-tui itself sends.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """The modes of the guard: the default, ``--read-only-strict`` and ``--allow-write``."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 Mode = Literal["read-only", "strict", "allow-write"]

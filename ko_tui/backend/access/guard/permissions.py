@@ -1,7 +1,5 @@
 """The permissions of the current user, as the API server reports them."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 from msgspec import Struct

@@ -8,8 +8,6 @@ query, in hex. ETIME means that the FIN after a handshake is not acknowledged by
 in FIN-WAIT-1, LAST-ACK or CLOSING.
 """
 
-from __future__ import annotations
-
 import json
 
 _SCRIPT = """

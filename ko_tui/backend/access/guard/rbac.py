@@ -8,8 +8,6 @@ the commands that ko-tui itself would run in read-only mode.
 therefore have no subjects. A second step adds the group, if the policy exists.
 """
 
-from __future__ import annotations
-
 import math
 import shlex
 from collections import Counter

@@ -1,7 +1,5 @@
 """The allow lists of the guard: those of ``allowed.toml``, and the scripts that read drops and firewalls."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from pathlib import Path

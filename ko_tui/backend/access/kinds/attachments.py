@@ -1,7 +1,5 @@
 """The networks that a pod requests from Multus."""
 
-from __future__ import annotations
-
 import json
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 A field that is missing or null has its default. Fields that a kind does not declare are ignored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import ClassVar, NamedTuple
 

@@ -1,7 +1,5 @@
 """The containers of a pod or of its template, and their states."""
 
-from __future__ import annotations
-
 from msgspec import field
 
 from ko_tui.backend.access.kinds.base import Part

@@ -1,7 +1,5 @@
 """A typed, read-only view of an Event, like those in ``views.py``."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.base import Part, TypedObject
 from ko_tui.backend.access.source import EVENTS
 from ko_tui.util.regex import regex

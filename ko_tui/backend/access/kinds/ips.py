@@ -1,7 +1,5 @@
 """The kinds that reserve addresses of a Subnet: IP, Vip and IPPool."""
 
-from __future__ import annotations
-
 from msgspec import field
 
 from ko_tui.backend.access.kinds.base import AddressHolder, Part, ReferenceField, TypedObject

@@ -1,7 +1,5 @@
 """NAT gateways, which are pods, with their EIPs, iptables rules and bandwidth limits."""
 
-from __future__ import annotations
-
 from msgspec import field
 
 from ko_tui.backend.access.kinds.base import (

@@ -1,7 +1,5 @@
 """Nodes."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.base import Part, TypedObject
 from ko_tui.backend.access.source import NODES
 from ko_tui.ovn.addresses import canonical_text

@@ -1,7 +1,5 @@
 """The EIPs and NAT rules of a VPC's router."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.base import (
     NO_NAT,
     AddressHolder,

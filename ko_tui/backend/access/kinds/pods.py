@@ -1,7 +1,5 @@
 """Pods, their namespaces and networks. A listed pod has only the fields that ``kube/decoding.py`` keeps."""
 
-from __future__ import annotations
-
 import msgspec
 from msgspec import field
 

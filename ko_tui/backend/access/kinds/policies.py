@@ -1,7 +1,5 @@
 """The kinds of policies."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.base import Part, ReferenceField, TypedObject
 from ko_tui.backend.access.source import NETWORK_POLICIES, SECURITY_GROUPS, Resource
 from ko_tui.texts.i18n import N_, tr

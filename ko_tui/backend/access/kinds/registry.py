@@ -1,7 +1,5 @@
 """The kinds that ko-tui lists, saves, checks and finds by name. Add a new kind to ``_REGISTERED``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.kinds.base import AddressHolder, TypedObject

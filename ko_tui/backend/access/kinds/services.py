@@ -1,7 +1,5 @@
 """Services, and Kube-OVN's own load balancers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import ClassVar
 

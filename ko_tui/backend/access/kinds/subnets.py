@@ -1,7 +1,5 @@
 """Subnets, and the physical networks below them."""
 
-from __future__ import annotations
-
 import sys
 
 from msgspec import field

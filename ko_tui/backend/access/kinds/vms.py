@@ -1,7 +1,5 @@
 """The VMs of KubeVirt. Source: kubevirt.io/api, core/v1."""
 
-from __future__ import annotations
-
 from msgspec import field
 
 from ko_tui.backend.access.kinds.base import Part, TypedObject

@@ -1,7 +1,5 @@
 """VPCs, their DNS servers and their egress gateways."""
 
-from __future__ import annotations
-
 from msgspec import field
 
 from ko_tui.backend.access.kinds.base import NO_NAT, Part, ReferenceField, TypedObject

@@ -1,7 +1,5 @@
 """Deployments, StatefulSets and DaemonSets, and the leases of their leaders."""
 
-from __future__ import annotations
-
 from msgspec import field
 
 from ko_tui.backend.access.kinds.base import Part, TypedObject

@@ -4,8 +4,6 @@ An abort is triggered by the caller's :class:`Cancel`, or by closing the client.
 the thread that owns the socket remains its only user.
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 import weakref

@@ -4,8 +4,6 @@ The package ``kubernetes`` runs the first login on a terminal. It has no limits,
 the terminal, so every other run is a :class:`PluginProcess`.
 """
 
-from __future__ import annotations
-
 import base64
 import math
 import os

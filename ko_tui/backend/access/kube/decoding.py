@@ -5,8 +5,6 @@ pods then take under a second of CPU time instead of seven. A new field of ``Pod
 Commands, arguments and environments are left out, since they may be secret.
 """
 
-from __future__ import annotations
-
 from typing import Any, TypedDict
 
 import msgspec

@@ -1,7 +1,5 @@
 """The exit code of a command in a pod, and the errors for a command that did not start."""
 
-from __future__ import annotations
-
 import re
 
 from ko_tui.backend.access.kube.api_errors import (

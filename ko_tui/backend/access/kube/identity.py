@@ -3,8 +3,6 @@
 Unlike in kubectl, certificate authorities with the same name need key identifiers to be distinguished.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import ssl

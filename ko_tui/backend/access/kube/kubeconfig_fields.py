@@ -3,8 +3,6 @@
 The package ``kubernetes`` checks no types, so it gets only entries that have passed these.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec import Struct, field

@@ -1,7 +1,5 @@
 """A limit on the number of concurrent calls."""
 
-from __future__ import annotations
-
 import threading
 from collections import Counter
 from collections.abc import Iterator

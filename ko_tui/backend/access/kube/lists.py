@@ -1,7 +1,5 @@
 """List the objects of a kind, page by page."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from ko_tui.backend.access.kube.api_client import ApiClient

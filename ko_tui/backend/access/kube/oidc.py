@@ -4,8 +4,6 @@ An issuer may accept each refresh token only once. So kubectl runs only if it ca
 process of ko-tui at a time.
 """
 
-from __future__ import annotations
-
 import base64
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The options that replace fields of a kubeconfig, as in kubectl. This module imports little."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 from msgspec.structs import asdict
 

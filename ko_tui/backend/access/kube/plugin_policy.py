@@ -4,8 +4,6 @@ Sources: kubectl pkg/kuberc, and client-go plugin/pkg/client/auth/exec. One diff
 default file that it cannot read, and then runs any plugin. ko-tui runs none.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Let similar objects share their equal parts in memory. Their fields must then never be changed in place."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from sys import intern
 from typing import Any

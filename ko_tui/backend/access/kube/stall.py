@@ -1,7 +1,5 @@
 """Detect an API server that accepts requests and sends no data."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Iterator

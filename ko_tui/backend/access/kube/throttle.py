@@ -1,7 +1,5 @@
 """Slow down when the API server responds with 429 (Too Many Requests; RFC 6585, and Kubernetes' flow control)."""
 
-from __future__ import annotations
-
 import threading
 from math import inf
 

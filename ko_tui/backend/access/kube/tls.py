@@ -1,7 +1,5 @@
 """One TLS context for all connections to the API server. The package would read its files again for each."""
 
-from __future__ import annotations
-
 import base64
 import ssl
 import warnings

@@ -1,7 +1,5 @@
 """websocket-client on buffers instead of a socket, so that the exec loop decides when to read and write."""
 
-from __future__ import annotations
-
 import socket
 from collections import deque
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The part of a Cluster that the readers of its databases use."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

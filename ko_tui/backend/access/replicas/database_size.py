@@ -1,7 +1,5 @@
 """The size of a database, from counters that cost its server nothing to read."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.guard.modes import STRICT
 from ko_tui.backend.access.replicas.cluster_access import ClusterAccess

@@ -1,7 +1,5 @@
 """The names of OVN's two databases, and where an ovn-central pod has them."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 DatabaseName = Literal["nb", "sb"]

@@ -4,8 +4,6 @@ The leader's ``cluster/status`` decides (ovsdb-server(1)), since a follower cann
 own status gives its server ID, and shows that it responds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from concurrent.futures import wait
 from contextlib import AbstractContextManager, nullcontext

@@ -4,8 +4,6 @@ ovsdb-server has one thread, so it sends no Raft heartbeat while it serves a rea
 and the same read on the new leader another one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from typing import Protocol, Unpack
 

@@ -4,8 +4,6 @@ Kube-OVN's leader checker writes its labels every five seconds, so during a fail
 on a dead pod. The ``cluster/status`` of each server (ovsdb-server(1)) decides instead.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from concurrent.futures import FIRST_COMPLETED, Executor, wait

@@ -3,8 +3,6 @@
 ovsdb-server does no work for this. It replaces the file when it compacts it, and each member does so at its own times.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A local copy of one of OVN's databases."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from ko_tui.backend.access.replicas.member_file import CopiedFile

@@ -6,8 +6,6 @@ It is only ever replaced as a whole, so several programs need no lock. No failur
 A copy holds the names, addresses and policies of the whole cluster. It is used only after the cluster confirms it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import stat

@@ -3,8 +3,6 @@
 The server then sends only the matching rows. ovn-nbctl and ovn-sbctl would download whole tables to filter them.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Read rows of OVN tables: from the copy of their database if it is here, else by one query to a follower."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import Protocol

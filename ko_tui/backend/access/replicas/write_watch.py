@@ -4,8 +4,6 @@
 while all are silent, what was read from the database is still current.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable, Hashable, Sequence

@@ -4,8 +4,6 @@ The reader trusts nothing. It checks names, sizes and checksums against the mani
 nothing to disk.
 """
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import io
@@ -18,6 +16,7 @@ from contextlib import closing, contextmanager
 from datetime import datetime
 from pathlib import Path
 from typing import IO, Any, BinaryIO
+lazy import tempfile
 
 import msgspec
 
@@ -355,8 +354,6 @@ class ArchiveWriter:
 
     def spool(self) -> IO[bytes]:
         """Return a temporary file, which is in memory while it is small."""
-        import tempfile  # slow to import, and reading a snapshot does not need it
-
         return tempfile.SpooledTemporaryFile(SPOOL_BYTES, dir=self._spool_directory)
 
     @contextmanager

@@ -1,7 +1,5 @@
 """Find a snapshot, or the northbound and the southbound database, in what the user names."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The warnings that go with every answer from a database file."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.snapshot.archive import SnapshotManifest

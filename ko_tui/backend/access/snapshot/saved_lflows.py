@@ -1,7 +1,5 @@
 """``lflow-list`` of ovn-sbctl(8) for a copied or saved database."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from operator import itemgetter

@@ -1,7 +1,5 @@
 """``ls-list``, ``acl-list`` and the other list commands of ovn-nbctl(8) for a saved database."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Read the saved output of a command. Most parsers skip unknown lines, so a damaged firewall would look empty."""
 
-from __future__ import annotations
-
 import re
 from string import ascii_letters, digits
 from textwrap import shorten

@@ -1,7 +1,5 @@
 """``show`` of ovn-nbctl(8) and ovn-sbctl(8) for a saved database."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import IPv6Address

@@ -1,7 +1,5 @@
 """``list``, ``find`` and ``get`` for a saved database (ovs-vsctl(8), "Database Commands")."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import repeat

@@ -3,8 +3,6 @@
 The commands are in the modules next to this one: ``saved_tables``, ``saved_show``, ``saved_lists``, ``saved_lflows``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from ko_tui.backend.access.guard.arguments import ParsedOption, options_first

@@ -1,7 +1,5 @@
 """Values of a database as the tools print them (ovs-vsctl(8), "Database Values" and "Table Formatting Options")."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

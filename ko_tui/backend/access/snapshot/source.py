@@ -1,7 +1,5 @@
 """A saved cluster as a source: a .kosnap file, or database files."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections import deque

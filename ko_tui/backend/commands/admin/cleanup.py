@@ -1,7 +1,5 @@
 """``ko-tui cleanup``: list and remove what killed runs have left in the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated, Any, ClassVar
 

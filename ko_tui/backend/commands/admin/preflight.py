@@ -1,7 +1,5 @@
 """``ko-tui preflight``: which of the permissions that ko-tui needs the user has, and whether a policy limits them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from typing import ClassVar

@@ -1,7 +1,5 @@
 """``ko-tui rbac``: the permissions that ko-tui needs, as YAML to apply."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from textwrap import TextWrapper
 from typing import Annotated, ClassVar

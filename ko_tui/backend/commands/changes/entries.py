@@ -1,7 +1,5 @@
 """The entries and findings in the result of ``changes``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

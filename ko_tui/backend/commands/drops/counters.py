@@ -4,8 +4,6 @@ A counter starts when its OpenFlow flow is installed, and ovn-controller can rep
 same. So ``drops --for`` reads at each interval. A new flow also counts up to half a second of earlier traffic.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import ClassVar

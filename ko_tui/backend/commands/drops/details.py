@@ -1,7 +1,5 @@
 """What the match of a dropping rule reveals of its packets."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec import Struct

@@ -4,8 +4,6 @@ A flow's cookie is the start of the UUID of the southbound row that it was made 
 a port, or a logical flow whose ``stage-hint`` names the ACL, route or load balancer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial

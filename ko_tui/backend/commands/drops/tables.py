@@ -1,7 +1,5 @@
 """The packets and drops of each OpenFlow table of a node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

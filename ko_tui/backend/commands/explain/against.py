@@ -1,7 +1,5 @@
 """``explain --against``: evaluate a match against a packet. Each result is one JSON object."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from typing import Any

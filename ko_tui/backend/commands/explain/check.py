@@ -4,8 +4,6 @@ One text gets its canonical spelling or the position of its error. Standard inpu
 line gets one JSON object at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from unicodedata import east_asian_width

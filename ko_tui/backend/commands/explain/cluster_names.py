@@ -1,7 +1,5 @@
 """Explain a text with the names of a cluster's objects."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.explain.destinations import with_destinations
 from ko_tui.backend.commands.explain.result import ExplainResult

@@ -1,7 +1,5 @@
 """Name the destination in an application's error, and the command that checks it."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.explain.result import ExplainResult

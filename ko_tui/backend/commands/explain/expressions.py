@@ -1,7 +1,5 @@
 """Explain one match, or one list of actions."""
 
-from __future__ import annotations
-
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.ovn.explain.actions import action_sentences
 from ko_tui.ovn.explain.match import MatchContext, match_sentence

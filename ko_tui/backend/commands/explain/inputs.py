@@ -1,7 +1,5 @@
 """Explain each kind of input: one expression, a text of any length, an archive of logs, or two traces."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import chain
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Explain the files of a folder or archive, such as that of ``ko-tui log``, with the first failure on top."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 

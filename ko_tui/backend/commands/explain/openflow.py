@@ -1,7 +1,5 @@
 """Explain the flows of Open vSwitch: ``dump-flows`` and ``dpctl/dump-flows``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import Struct

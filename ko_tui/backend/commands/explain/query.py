@@ -1,11 +1,9 @@
 """The query ``explain``."""
 
-from __future__ import annotations
-
 import os
 from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING, Annotated, ClassVar
+from typing import Annotated, ClassVar
 
 from msgspec.structs import replace
 
@@ -19,10 +17,22 @@ from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion, known_release
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.input_limits import LINE_BYTES
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.util.input_files import Source
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.commands.explain import expressions, inputs
+lazy from ko_tui.backend.commands.explain.against import run_against
+lazy from ko_tui.backend.commands.explain.check import run_check
+lazy from ko_tui.backend.commands.explain.cluster_names import explain_with_names
+lazy from ko_tui.backend.commands.explain.inputs import explain_input
+lazy from ko_tui.backend.commands.explain.terms import (
+    existing_path,
+    explain_bare_name,
+    explain_term,
+    is_term,
+    sentence_error,
+    unknown_term,
+)
+lazy from ko_tui.backend.model.facts.northd import ovn_version
+lazy from ko_tui.util.input_files import Source
 
 STDIN = "-"
 
@@ -102,8 +112,6 @@ class Explain(Query[ExplainResult], frozen=True):
         words = list(takewhile(lambda word: not word.startswith("-"), args))
         if len(words) < 3 or os.path.lexists(words[0]):
             return args
-        from ko_tui.backend.commands.explain.terms import is_term, sentence_error  # loads the catalogues
-
         text = " ".join(words)
         if not (is_term(text) or _EXPRESSION.search(text)):
             raise sentence_error(text)
@@ -136,8 +144,6 @@ class Explain(Query[ExplainResult], frozen=True):
                 tr("Supported: {versions}.", versions=", ".join(KNOWN)),
             )
         if self.pipeline and not self._term:
-            from ko_tui.backend.commands.explain.terms import unknown_term  # loads the catalogues
-
             raise unknown_term(
                 f"{self.file} {self.pipeline}", tr("Specify one file, or put the text in quotes.")
             )
@@ -157,13 +163,6 @@ class Explain(Query[ExplainResult], frozen=True):
         return has_cluster and not (self.stage or self.compare)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ExplainResult:
-        from ko_tui.backend.commands.explain.cluster_names import (
-            explain_with_names,
-        )  # loads the code for clusters
-        from ko_tui.backend.commands.explain.inputs import explain_input
-        from ko_tui.backend.commands.explain.terms import explain_bare_name, explain_term
-        from ko_tui.backend.model.facts.northd import ovn_version
-
         if self._term and not self.stage:
             return explain_term(self._term, ovn_version(cluster), cluster)
         if self._term or self.expression is not None:
@@ -177,12 +176,8 @@ class Explain(Query[ExplainResult], frozen=True):
     def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
         version = self.version or DEFAULT
         if self._term and not self.stage:
-            from ko_tui.backend.commands.explain.terms import explain_term  # loads the catalogues
-
             return explain_term(self._term, version)
         if self.check:
-            from ko_tui.backend.commands.explain.check import run_check  # loads the parsers of OVN's language
-
             return run_check(
                 self.expression or "",
                 frontend,
@@ -192,14 +187,10 @@ class Explain(Query[ExplainResult], frozen=True):
                 as_json=self.prints_json,
             )
         if self.against is not None:
-            from ko_tui.backend.commands.explain.against import run_against  # loads the simulator
-
             return run_against(self.match, self.against, version, frontend)
         return self._explain(cancel, frontend)
 
     def _explain(self, cancel: Cancel, frontend: Frontend) -> ExplainResult:
-        from ko_tui.backend.commands.explain import expressions, inputs  # loads all explanations
-
         version = self.version or DEFAULT
         if self.expression is not None:
             text = self.expression
@@ -223,8 +214,6 @@ class Explain(Query[ExplainResult], frozen=True):
     @property
     def _term(self) -> str:
         """The term of OVN that is to be explained, or "". A file of the same name takes precedence."""
-        from ko_tui.backend.commands.explain.terms import is_term  # loads the catalogues
-
         text = self.text or ("" if os.path.lexists(self.file) else self.file)
         if self.pipeline:
             text = f"{self.file} {self.pipeline}"
@@ -247,6 +236,4 @@ def _source(name: str, frontend: Frontend) -> Source:
     """Return a path, or standard input. Raises UsageError for a name that does not exist."""
     if name in ("", STDIN):
         return frontend.stdin
-    from ko_tui.backend.commands.explain.terms import existing_path  # loads the catalogues
-
     return existing_path(name, tr("Specify a term such as reg0[2], a file, or - for standard input."))

@@ -1,9 +1,7 @@
 """The result of ``explain``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, ClassVar, Literal
+from typing import ClassVar, Literal
 
 from msgspec import UNSET, Struct, UnsetType, field
 
@@ -12,14 +10,12 @@ from ko_tui.ovn.explain.model import ExplainedFlow, Sentence
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.versions import OvnVersion
-
-if TYPE_CHECKING:  # ``explain --help`` and ``--check`` do not load the explanations
-    from ko_tui.backend.commands.explain.sections import ExplainedSection
-    from ko_tui.backend.model.flows.named_sets import NamedSet
-    from ko_tui.ovn.explain.glossary import Term
-    from ko_tui.ovn.explain.pipeline_tables import ListedPipeline
-    from ko_tui.ovn.explain.register_map import RegisterUse
-    from ko_tui.ovn.explain.trace.comparison import TraceComparison
+lazy from ko_tui.backend.commands.explain.sections import ExplainedSection
+lazy from ko_tui.backend.model.flows.named_sets import NamedSet
+lazy from ko_tui.ovn.explain.glossary import Term
+lazy from ko_tui.ovn.explain.pipeline_tables import ListedPipeline
+lazy from ko_tui.ovn.explain.register_map import RegisterUse
+lazy from ko_tui.ovn.explain.trace.comparison import TraceComparison
 
 
 class FlowOrigin(Struct, frozen=True):
@@ -55,16 +51,16 @@ class ExplainResult(Result, frozen=True):
     in an application's error. ``explain.flows_unread`` means that the cluster's flows could not be read.
     """
 
-    sections: Sequence[ExplainedSection] = ()
-    terms: Sequence[Term] | UnsetType = UNSET
+    sections: "Sequence[ExplainedSection]" = ()
+    terms: "Sequence[Term] | UnsetType" = UNSET
     examples: Sequence[TableExample] | UnsetType = UNSET
-    registers: Sequence[RegisterUse] | UnsetType = UNSET
-    pipeline: ListedPipeline | UnsetType = UNSET
+    registers: "Sequence[RegisterUse] | UnsetType" = UNSET
+    pipeline: "ListedPipeline | UnsetType" = UNSET
     flows: FlowOrigin | UnsetType = UNSET
-    sets: Sequence[NamedSet] | UnsetType = UNSET
+    sets: "Sequence[NamedSet] | UnsetType" = UNSET
     sentences: Sequence[Sentence] | UnsetType = UNSET  # of --match or --action
     logs: Mapping[str, ExplainedState] | UnsetType = UNSET  # of an archive, by file name
-    comparison: TraceComparison | UnsetType = UNSET
+    comparison: "TraceComparison | UnsetType" = UNSET
     is_diff: bool = False  # the text is a diff of two traces
     objects: Mapping[str, ObjectRef] = field(
         default_factory=dict

@@ -1,7 +1,5 @@
 """The explained outputs within a text, with the shapes that they have in JSON (docs/json_fields.toml)."""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar, Literal
 
 from msgspec import UNSET, Struct, UnsetType

@@ -1,9 +1,6 @@
 """Explain tables, registers and pipelines from the flows of a cluster, or else from those of the demo."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from msgspec import UNSET
 
@@ -22,9 +19,10 @@ from ko_tui.ovn.explain.releases import PIPELINES
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.model.flows.pipeline import datapath_names
+lazy from ko_tui.backend.model.flows.survey import flow_survey
+lazy from ko_tui.backend.model.unread import UnreadError
 
 
 def explain_terms(
@@ -88,9 +86,6 @@ def _survey(cluster: Cluster | None) -> tuple[FlowSurvey, FlowOrigin, list[Findi
 
 
 def _survey_cluster(cluster: Cluster) -> tuple[FlowSurvey | None, list[Finding]]:
-    from ko_tui.backend.model.flows.survey import flow_survey  # loads the code for clusters
-    from ko_tui.backend.model.unread import UnreadError
-
     try:
         return flow_survey(cluster), []
     except KoError as error:
@@ -102,8 +97,6 @@ def _survey_cluster(cluster: Cluster) -> tuple[FlowSurvey | None, list[Finding]]
 def _example(flow: Flow, version: OvnVersion, cluster: Cluster | None) -> TableExample:
     names = ObjectNames()
     if cluster:
-        from ko_tui.backend.model.flows.pipeline import datapath_names  # loads the code for clusters
-
         names = datapath_names(cluster, flow.datapath)
     explained = explain_flow(
         flow.stage, flow.match, flow.actions, priority=flow.priority, version=version, names=names

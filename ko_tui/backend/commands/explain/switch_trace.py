@@ -1,7 +1,5 @@
 """Explain an ``ofproto/trace``: its verdict with the reason, and each pass through the switch."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import islice
 from typing import ClassVar

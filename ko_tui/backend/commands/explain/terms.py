@@ -1,10 +1,7 @@
 """``explain TERM``: a name of OVN, the register map, a pipeline, an address set or a port group."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -20,9 +17,11 @@ from ko_tui.texts.i18n import join, tr
 from ko_tui.util.input_limits import read_error
 from ko_tui.util.regex import regex
 from ko_tui.util.suggestions import did_you_mean, most_similar
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.commands.explain import surveyed
+lazy from ko_tui.backend.commands.explain.surveyed import explain_number
+lazy from ko_tui.backend.model.flows.named_sets import find_sets, set_references
+lazy from ko_tui.backend.model.unread import read_or
 
 MAX_TERM = 80  # characters
 _TABLE_NUMBER = regex(r"(?i)(?:table[ =]?)?([0-9]{1,3})")
@@ -43,8 +42,6 @@ def explain_term(text: str, version: OvnVersion, cluster: Cluster | None = None)
     if is_set_reference(text) and (cluster or not look_up(text, version)):
         return _explain_reference(text, cluster)
     if number := _TABLE_NUMBER.fullmatch(text):
-        from ko_tui.backend.commands.explain.surveyed import explain_number  # loads the code for flows
-
         return explain_number(int(number[1]), version, cluster)
     return _explain_name(text, version, cluster)
 
@@ -59,8 +56,6 @@ def _explain_name(text: str, version: OvnVersion, cluster: Cluster | None) -> Ex
         findings.append(Finding(key="explain.other_release", severity=Severity.INFO, title=title))
     if terms and not any(term.is_in_flows for term in terms):
         return ExplainResult(terms=terms, ok=True, findings=findings)
-    from ko_tui.backend.commands.explain import surveyed  # loads the code for flows
-
     if terms:
         return surveyed.explain_terms(terms, findings, cluster)
     return surveyed.explain_topic(topic_of(text), version, cluster)
@@ -89,8 +84,6 @@ def _explain_reference(text: str, cluster: Cluster | None) -> ExplainResult:
             tr("The members of {name} are read from a cluster.", name=text),
             tr("Add --context or --snapshot, or run: {command}", command=f"ko-tui whois '{text}'"),
         )
-    from ko_tui.backend.model.flows.named_sets import find_sets, set_references  # loads the code for clusters
-
     if sets := find_sets(cluster, text):
         return ExplainResult(sets=sets, ok=True)
     is_group = text.startswith("@")
@@ -102,9 +95,6 @@ def _explain_reference(text: str, cluster: Cluster | None) -> ExplainResult:
 
 def explain_bare_name(name: str, cluster: Cluster) -> ExplainResult | None:
     """Explain the sets with a name that is not a file; return None if there are none, or if they cannot be read."""
-    from ko_tui.backend.model.flows.named_sets import find_sets  # loads the code for clusters
-    from ko_tui.backend.model.unread import read_or
-
     sets = None if os.path.lexists(name) else read_or(None, find_sets, cluster, name)
     return ExplainResult(sets=sets, ok=True) if sets else None
 

@@ -1,7 +1,5 @@
 """Find the outputs within a pasted text, explain each, and report where they contradict each other."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct, field

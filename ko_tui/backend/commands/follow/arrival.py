@@ -1,7 +1,5 @@
 """Decide whether the counts of a path without a loss show that its packets arrive."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import takewhile
 

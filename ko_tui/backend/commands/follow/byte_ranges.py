@@ -1,7 +1,5 @@
 """The ranges of a TCP stream that packets carry. Offloads (TSO, GSO, GRO) split and join them between two points."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import permutations

@@ -1,7 +1,5 @@
 """The capture filter that selects the packets of one connection."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from ko_tui.backend.commands.follow.model import ENOUGH, PathCapture

@@ -1,7 +1,5 @@
 """One round of captures: start them, wait for enough packets, count them, and look for a loss."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import Executor, ThreadPoolExecutor

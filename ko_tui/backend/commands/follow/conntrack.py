@@ -1,7 +1,5 @@
 """Read a node's connection tracking: the endpoints of open connections, and full tables."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 

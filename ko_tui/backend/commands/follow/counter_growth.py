@@ -1,7 +1,5 @@
 """Measure how the counters of the kernels on a path grow while its packets pass."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable

@@ -1,7 +1,5 @@
 """Assign the captured packets to the points of a path. The path is what was seen, not what the trace predicts."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Find packets that are lost inside the pod or node at an end of a path, where no capture sees them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import dropwhile
 

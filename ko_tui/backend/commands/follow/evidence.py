@@ -1,7 +1,5 @@
 """What is needed to explain a loss."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct, field

@@ -3,8 +3,6 @@
 A rule may also count other traffic. Where the counts cannot exclude that, ``paths/connection`` is consulted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from functools import partial
 

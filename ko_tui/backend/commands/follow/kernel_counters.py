@@ -3,8 +3,6 @@
 The reads raise ClusterError.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from functools import cache

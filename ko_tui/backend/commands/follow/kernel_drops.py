@@ -1,7 +1,5 @@
 """Find why a kernel on the path drops packets, from how its counters grew while the packets passed."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

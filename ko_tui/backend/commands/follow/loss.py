@@ -1,7 +1,5 @@
 """Find the first point of a path at which packets are lost."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from itertools import takewhile

@@ -1,7 +1,5 @@
 """The points on a packet's path, the packets that were seen there, and the findings about lost packets."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Literal

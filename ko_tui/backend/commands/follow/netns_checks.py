@@ -1,7 +1,5 @@
 """Check the addresses, routes and settings inside the pod or node at either end of a connection."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """Explain why requests reach their destination, or leave the cluster, and get no reply."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ko_tui.backend.access.cluster.connection import Cluster

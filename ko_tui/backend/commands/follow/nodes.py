@@ -1,7 +1,5 @@
 """Prepare the nodes of a path for capturing: read their interfaces and their drop counters."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from functools import partial

@@ -7,8 +7,6 @@ The steps are in these modules: ``points`` (the expected path), ``nodes`` (count
 ``counts`` (what was seen where), ``loss`` (where packets go missing), and ``leg`` and ``no_reply`` (why).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Find where the packets of a connection start and end, and the nodes that they may pass."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Explain a loss at the node's end of a pod's veth, or at ovn0: between a capture and Open vSwitch."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.commands.follow.evidence import LossEvidence

@@ -1,7 +1,5 @@
 """What the logical trace predicts for the packets of a path, and why the real packets may differ."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Inject packets into the source node's Open vSwitch, as if the source pod had sent them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """Name the setting behind a qdisc or tc filter that drops packets."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """The command ``follow``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Annotated, ClassVar
 

@@ -1,7 +1,5 @@
 """Run tcpdump on several nodes at once, and collect their packets on one timeline."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter

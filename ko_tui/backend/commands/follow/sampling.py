@@ -1,7 +1,5 @@
 """Sample the packets of a busy connection, so that every point captures the same ones."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

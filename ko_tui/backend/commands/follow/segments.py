@@ -1,7 +1,5 @@
 """Match packets between two points, although offloads join and split them and TCP retransmits them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import islice

@@ -1,7 +1,5 @@
 """The causes in texts/follow.toml that ``trace`` or ``status`` can see too. They have the same key there."""
 
-from __future__ import annotations
-
 from ko_tui.backend.network.nodes.daemons import Silent
 from ko_tui.backend.network.nodes.devices import JoinDeviceDown, NoJoinAddress
 from ko_tui.backend.network.nodes.tunnels import DeviceDown, SmallMtu, WrongTunnelAddress

@@ -1,7 +1,5 @@
 """Explain why packets are lost between two points of their path."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """The network stacks on a path, and the reads in them that have failed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

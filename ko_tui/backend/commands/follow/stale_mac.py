@@ -3,8 +3,6 @@
 A router keeps that address until its ARP entry expires. The new gateway then sees the replies, but drops them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ko_tui.backend.access.cluster.connection import Cluster

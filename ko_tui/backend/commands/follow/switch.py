@@ -1,7 +1,5 @@
 """Explain why a node's Open vSwitch receives packets and does not forward them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

@@ -3,8 +3,6 @@
 A capture sees a packet before the ingress filters of an interface, and after its egress filters and its qdisc.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Literal

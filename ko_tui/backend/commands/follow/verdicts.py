@@ -1,7 +1,5 @@
 """Take the verdict of ``paths/connection`` on the one kernel in which packets go missing."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 Kube-OVN has OVN sample the traffic of NetworkPolicies if it runs with ``--enable-acl-sampling``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from typing import Annotated, ClassVar, Literal, Self

@@ -4,8 +4,6 @@ The checks are those of kube-ovn dist/images/env-check.sh. That script prints pr
 process list; here each check has a severity and the value that was found.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Run a list of checks on every node at once."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 
 from ko_tui.backend.access.cluster.all_nodes import map_parallel

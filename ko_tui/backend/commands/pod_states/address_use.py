@@ -1,7 +1,5 @@
 """Show who has the addresses of a subnet in which a pod gets none."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """The results of each endpoint for its port, its gateway, DNS, the API server and its policies."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Mapping
 
 from msgspec import Struct

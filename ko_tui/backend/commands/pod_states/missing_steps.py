@@ -1,7 +1,5 @@
 """Look up why endpoints have no network yet, for their rows in a list of pods."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ko_tui.backend.access.cluster.background import background_work

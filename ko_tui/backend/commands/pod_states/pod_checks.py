@@ -1,7 +1,5 @@
 """Check and trace only what concerns a few endpoints, so that not all pods have to be listed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import closing
 from itertools import chain

@@ -4,8 +4,6 @@ Sources: kube-ovn pkg/controller/pod.go (address, port, IP object and annotation
 pkg/daemon/handler.go (the interface); ovn-sb(5), Port_Binding.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress

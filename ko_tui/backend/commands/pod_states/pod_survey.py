@@ -1,7 +1,5 @@
 """Read what decides the states of many endpoints, in three stages from the cheapest to the most expensive."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Sequence
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """Name the policies that limit the traffic of each endpoint. ``why POD:PORT`` finds out whom they block."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 

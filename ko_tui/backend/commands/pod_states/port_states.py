@@ -1,7 +1,5 @@
 """The state of each endpoint's network in a few words, from its checks and its traces. Nothing is read here."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Mapping, Sequence
 from functools import cached_property
 

@@ -1,15 +1,10 @@
 """The states of an endpoint's network that show how far it was checked, in place of a problem."""
 
-from __future__ import annotations
-
 from enum import Enum
 from functools import cache
-from typing import TYPE_CHECKING
 
 from ko_tui.texts.i18n import N_, current_language, tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.model.finding import Finding
+lazy from ko_tui.backend.model.finding import Finding, Severity, plain_facts
 
 CELL_TITLES = {
     "port": N_("PORT"),
@@ -56,8 +51,6 @@ class RowState(Enum):
 
     def with_details(self, evidence: str = "", **facts: str) -> Finding:
         """Return it with its evidence, and with the values of its title."""
-        from ko_tui.backend.model.finding import Finding, Severity, plain_facts  # not before the first paint
-
         key, severity, title = self.value
         return Finding(Severity(severity), key, tr(title, **facts), evidence, facts=plain_facts(facts))
 

@@ -1,7 +1,5 @@
 """Check the visible rows of a large cluster, while the results for all rows are missing or outdated."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from typing import NamedTuple

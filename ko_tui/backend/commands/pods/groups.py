@@ -1,7 +1,5 @@
 """Group pods by workload, namespace, node or subnet."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """The policies that apply to a pod, and the pods that a policy applies to."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 

@@ -1,7 +1,5 @@
 """``ko-tui pods``: pods, VMs, NICs and nodes with the state of their networks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Annotated, ClassVar, Literal
 

@@ -1,7 +1,5 @@
 """Record connections for a snapshot. Tracing one on a recording cluster saves all that its replay reads."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

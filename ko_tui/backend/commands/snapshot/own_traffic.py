@@ -1,7 +1,5 @@
 """Limit the saved sockets and conntrack entries to those of the recorded connections."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Sequence
 
 from ko_tui.backend.access.guard.tables import LIST_CONNTRACK, LIST_SOCKETS

@@ -1,7 +1,5 @@
 """``ko-tui snapshot save|show FILE``: a whole cluster in one file, and what such a file contains."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping
 from contextlib import closing

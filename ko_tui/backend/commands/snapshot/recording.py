@@ -1,7 +1,5 @@
 """A source that records the output of commands in a snapshot."""
 
-from __future__ import annotations
-
 import io
 import threading
 from collections.abc import Container, Sequence

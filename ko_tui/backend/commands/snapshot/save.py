@@ -6,8 +6,6 @@ only Services, policies and Kube-OVN's kinds keep their spec and labels. Of all 
 kube-ovn-controller are.
 """
 
-from __future__ import annotations
-
 import io
 from base64 import b64decode
 from collections.abc import Callable, Collection, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Save the routes, firewall and sockets of a node."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.model.facts.pods import is_out_of_reach
 from ko_tui.backend.model.facts.stack import Stack

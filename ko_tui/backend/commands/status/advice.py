@@ -1,7 +1,5 @@
 """The advice of a status."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ko_tui.backend.model.advice import not_advising

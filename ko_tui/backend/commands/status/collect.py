@@ -1,7 +1,5 @@
 """Check the subjects of a status, and sum up the result."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.background import background_work

@@ -1,7 +1,5 @@
 """Turn failed connections into findings, each below the finding that explains it."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace

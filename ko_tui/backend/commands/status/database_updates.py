@@ -1,7 +1,5 @@
 """Keep the copies of both databases current for a status that is repeated, so that their rows cost no command."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 
 from ko_tui.backend.access.cluster.connection import Cluster

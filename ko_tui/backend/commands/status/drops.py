@@ -1,7 +1,5 @@
 """The rules that drop packets now. Their counters are read when the status queries a node."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Literal
 

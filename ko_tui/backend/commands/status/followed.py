@@ -4,8 +4,6 @@ These are a sample from each queried node, and those of the pods that the user o
 its own pod only. An open screen keeps the results, and renews them in turns.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Trace the gateway check of the pods that the CNI plugin fails to connect."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

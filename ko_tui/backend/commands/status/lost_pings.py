@@ -1,7 +1,5 @@
 """Examine the path of a pinger's failure for which the checks have found no cause."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace
@@ -23,6 +21,7 @@ from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import LOSING, PASSING
 from ko_tui.texts.i18n import N_, join, tr
+lazy from ko_tui.backend.paths.connection.host_reads import loss_between_nodes
 
 
 class _Traces(TracedExplanations[Finding]):
@@ -52,8 +51,6 @@ def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: C
 
 def _trace(cluster: Cluster, key: str, connection: Sequence[str]) -> Finding:
     """Return the verdict on a connection, apart from the pingers. Raises only when cancelled."""
-    from ko_tui.backend.paths.connection.host_reads import loss_between_nodes  # loads many parsers
-
     model = Model(cluster, is_narrow=True)
     model.uses_pingers = False
     with using_model(model):

@@ -1,7 +1,5 @@
 """The collected state of the control plane and the nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Set
 
 from msgspec import Struct, field

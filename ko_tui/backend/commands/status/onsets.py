@@ -1,7 +1,5 @@
 """Mark the findings that are new, by the times in their own evidence."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster

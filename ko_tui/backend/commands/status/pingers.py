@@ -1,7 +1,5 @@
 """What the pingers confirm, and which nodes their failures point to."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The part of a status that needs neither all pods nor a copy of a database, so that it can be shown first."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from functools import partial
 

@@ -1,7 +1,5 @@
 """What the northbound log, the events and the controller's log record about a difference."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """The order of the findings of a status, and its checks that have passed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import partial
 

@@ -4,8 +4,6 @@ The databases and the objects are read for every node. Commands run only on the 
 share of the others. An open screen keeps what it has read, and renews it in turns at a fixed rate.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Collection, Hashable, Iterable, Mapping, Sequence

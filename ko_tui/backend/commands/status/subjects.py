@@ -1,7 +1,5 @@
 """Choose the subjects of a status, and report which reads have failed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import suppress
 from typing import Literal

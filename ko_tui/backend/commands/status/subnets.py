@@ -1,7 +1,5 @@
 """The VPCs and subnets of a status with their use, from the objects that its checks have listed."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """What the databases and the objects show about every node, without a command there."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Sequence
 

@@ -1,7 +1,5 @@
 """What the traces of all pods depend on, and which pods a change of it affects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence, Set
 
 from msgspec import Struct

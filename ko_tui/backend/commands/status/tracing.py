@@ -1,7 +1,5 @@
 """Trace the connections that every pod needs: to its gateway, to DNS and to the API server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import groupby

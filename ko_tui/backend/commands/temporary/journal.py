@@ -3,8 +3,6 @@
 An entry is written before the change is made, so that the change can be undone after a crash.
 """
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Messages about leftovers, for commands that create objects in the cluster."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.temporary.leftovers import find_leftovers, remove_leftovers

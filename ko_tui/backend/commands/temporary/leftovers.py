@@ -1,7 +1,5 @@
 """Find and remove what killed runs have left in a cluster, by local journals and by labels."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster

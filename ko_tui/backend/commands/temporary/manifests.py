@@ -1,7 +1,5 @@
 """Manifests of temporary objects, and the labels and annotations by which they are found later."""
 
-from __future__ import annotations
-
 import getpass
 import socket
 from collections.abc import Sequence

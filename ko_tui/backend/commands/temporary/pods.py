@@ -1,7 +1,5 @@
 """Explain why a temporary pod does not start."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.texts.i18n import tr

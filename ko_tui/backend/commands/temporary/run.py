@@ -4,8 +4,6 @@
 process is killed, ``leftovers.py`` finds what remains.
 """
 
-from __future__ import annotations
-
 import secrets
 
 from ko_tui.backend.access.cluster.connection import Cluster

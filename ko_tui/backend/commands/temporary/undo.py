@@ -1,7 +1,5 @@
 """Undo a run: delete its objects, and wait until they are gone."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection
 

@@ -1,7 +1,5 @@
 """Make real connections from the network namespace of a pod or node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
 

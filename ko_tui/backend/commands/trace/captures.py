@@ -1,7 +1,5 @@
 """Add the packets that ``follow`` has counted to a trace."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Trace the DNS query that comes before a connection to a host name."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ko_tui.backend.access.cluster.connection import Cluster

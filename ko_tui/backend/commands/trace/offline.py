@@ -1,7 +1,5 @@
 """Trace packets that are given as ovn-trace(8) takes them, on the southbound database alone."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -33,6 +31,7 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.decoders import json_decoder
 from ko_tui.util.input_limits import TEXT_BYTES
 from ko_tui.util.input_text import text_lines
+lazy from ko_tui.util.input_files import Selection, input_file
 
 
 class _BatchRequest(Struct, frozen=True):
@@ -121,8 +120,6 @@ def _read_lines(path: str, frontend: Frontend) -> Iterator[str]:
     if path == "-":
         yield from frontend.input_lines()
         return
-    from ko_tui.util.input_files import Selection, input_file  # slow to import
-
     file = input_file(Path(path), Selection(TEXT_BYTES))
     with file.open() as stream:
         yield from text_lines(stream, file)

@@ -1,7 +1,5 @@
 """The options of the query ``trace``, and their checks. ``query.py`` adds the code that runs it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated, ClassVar, Literal
 

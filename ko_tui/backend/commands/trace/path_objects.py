@@ -1,7 +1,5 @@
 """Find the Kubernetes objects behind the hops of a connection."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

@@ -1,7 +1,5 @@
 """Traces that start at a logical port: ``lsp/NAME`` and ``lrp/NAME``. The plan handles a localnet port."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

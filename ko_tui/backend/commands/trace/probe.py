@@ -1,7 +1,5 @@
 """Try a traced connection for real. The attempt gives the verdict, and the trace explains it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from ipaddress import ip_address
 

@@ -1,7 +1,5 @@
 """Where a probe gets its facts: from real packets, which it records, or from such a recording."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec.structs import replace

@@ -1,11 +1,8 @@
 """Add to a connection that does not work the recent changes of the objects that decide it."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Collection
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.opening import start_reads
@@ -24,10 +21,9 @@ from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.model import CHANGE_NOTE
 from ko_tui.texts.i18n import english, join, tr
-
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.changes.northbound import ObjectChange
-    from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.backend.model.database_log.changes import changes_of
+lazy from ko_tui.ovn.explain.changes.northbound import ObjectChange
+lazy from ko_tui.ovn.object_ref import ObjectRef
 
 MAX_CHANGES = 2
 CHANGES_UNREAD = "path.changes_unread"
@@ -99,8 +95,6 @@ def change_notes(
 @question_fact
 def _logged_changes(cluster: Cluster, keys: frozenset[ObjectKey], with_policies: bool) -> list[ObjectChange]:
     """Return the changes in OVN, oldest first. Raises KoError."""
-    from ko_tui.backend.model.database_log.changes import changes_of  # few traces need the history
-
     pods = {name: partial(_may_select, name, with_policies) for kind, name in keys if kind == Pod.kind}
     changes = changes_of(cluster, RECENT_SECONDS, keys, pods)
     edits = (change for change in changes if change.object.kind != Pod.kind or not change.existence)

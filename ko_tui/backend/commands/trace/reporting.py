@@ -1,7 +1,5 @@
 """Make the report of a finished trace, for the command line, MCP and an export as JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,28 +1,24 @@
 """The results of the command ``trace``. Their fields are the keys of its JSON; see docs/json_fields.toml."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import Any, ClassVar
 
 from msgspec import UNSET, Struct, UnsetType
 
 from ko_tui.backend.commands.query import Result
 from ko_tui.ovn.effects import Part
-
-if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
-    from ko_tui.backend.access.cluster.runner import CommandRun
-    from ko_tui.backend.access.recorded import PointCounts
-    from ko_tui.backend.commands.trace.why_not import WhyNot
-    from ko_tui.backend.model.outcome import Outcome
-    from ko_tui.backend.paths.connection.data import Attempt, ServiceEndpoint
-    from ko_tui.backend.paths.connection.model import Connection
-    from ko_tui.backend.paths.trace.model import TracePlan
-    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
-    from ko_tui.ovn.effects import Basis, Effect
-    from ko_tui.ovn.explain.model import ExplainedTrace
-    from ko_tui.ovn.explain.trace.comparison import StageDifference, TraceComparison
-    from ko_tui.ovn.object_ref import ObjectRef
+lazy from ko_tui.backend.access.cluster.runner import CommandRun
+lazy from ko_tui.backend.access.recorded import PointCounts
+lazy from ko_tui.backend.commands.trace.why_not import WhyNot
+lazy from ko_tui.backend.model.outcome import Outcome
+lazy from ko_tui.backend.paths.connection.data import Attempt, ServiceEndpoint
+lazy from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.trace.model import TracePlan
+lazy from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
+lazy from ko_tui.ovn.effects import Basis, Effect
+lazy from ko_tui.ovn.explain.model import ExplainedTrace
+lazy from ko_tui.ovn.explain.trace.comparison import StageDifference, TraceComparison
+lazy from ko_tui.ovn.object_ref import ObjectRef
 
 Record = Mapping[str, Any]
 
@@ -49,8 +45,8 @@ class HopRecord(Struct, frozen=True):
 
     part: Part
     place: str
-    effect: Effect
-    basis: Basis
+    effect: "Effect"
+    basis: "Basis"
     text: str
     reason: str | UnsetType = UNSET
     flow: str | UnsetType = UNSET
@@ -59,8 +55,8 @@ class HopRecord(Struct, frozen=True):
 class PathReport(Struct, frozen=True):
     """The way to one endpoint and back. Only the ``shown`` one lists the logical tables that pass the packet."""
 
-    endpoint: ServiceEndpoint | None
-    outcome: Outcome
+    endpoint: "ServiceEndpoint | None"
+    outcome: "Outcome"
     why: str | None
     shown: bool
     request: Sequence[HopRecord]
@@ -84,9 +80,9 @@ class StagesReport(Result, frozen=True, kw_only=True):
     errors: Sequence[str]
     flow: str
     stages: Sequence[Record]
-    commands: Sequence[CommandRun]
-    why_not: WhyNot | UnsetType = UNSET
-    explained: ExplainedTrace
+    commands: "Sequence[CommandRun]"
+    why_not: "WhyNot | UnsetType" = UNSET
+    explained: "ExplainedTrace"
 
     not_in_json: ClassVar[tuple[str, ...]] = ("explained",)
 
@@ -103,16 +99,16 @@ class TraceReport(StagesReport, frozen=True, kw_only=True):
     ``object`` has the rule or the fault that decides.
     """
 
-    outcome: Outcome
+    outcome: "Outcome"
     reason: str
-    object: ObjectRef | None
-    attempt: Attempt | UnsetType = UNSET
-    counts: Sequence[PointCounts] | UnsetType = UNSET
+    object: "ObjectRef | None"
+    attempt: "Attempt | UnsetType" = UNSET
+    counts: "Sequence[PointCounts] | UnsetType" = UNSET
     paths: Sequence[PathReport]
     shared: Sequence[HopRecord]
     traced: TraceOrigin
-    openflow: DatapathTrace | UnsetType = UNSET
-    trace: Connection
+    openflow: "DatapathTrace | UnsetType" = UNSET
+    trace: "Connection"
 
     not_in_json: ClassVar[tuple[str, ...]] = ("explained", "trace")
     also_in_json: ClassVar[tuple[str, ...]] = ("outcome", "reason", "object", "headline", "cause")  # first
@@ -121,7 +117,7 @@ class TraceReport(StagesReport, frozen=True, kw_only=True):
 class UnsentReport(Result, frozen=True):
     """A packet that its sender does not send, because it has no port or finds no MAC address."""
 
-    outcome: Outcome
+    outcome: "Outcome"
     reason: str
     headline: str
 
@@ -131,7 +127,7 @@ class PlanReport(Result, frozen=True):
 
     line: str
     command: str
-    plan: TracePlan
+    plan: "TracePlan"
 
     not_in_json: ClassVar[tuple[str, ...]] = ("plan",)
 
@@ -142,12 +138,12 @@ class ComparisonReport(Result, frozen=True):
     a: str
     b: str
     same: bool
-    outcomes: Sequence[Outcome]
+    outcomes: "Sequence[Outcome]"
     stages: int
-    differences: Sequence[StageDifference]
-    comparison: TraceComparison
+    differences: "Sequence[StageDifference]"
+    comparison: "TraceComparison"
 
-    traces: tuple[Connection, Connection]
+    traces: "tuple[Connection, Connection]"
     not_in_json: ClassVar[tuple[str, ...]] = ("comparison", "traces")
 
 

@@ -1,7 +1,5 @@
 """Look up a host name with real queries, as the resolver of a pod does."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple

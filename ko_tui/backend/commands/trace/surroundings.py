@@ -1,7 +1,5 @@
 """Add to a trace the settings and the problems on its path, their causes, and recent changes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Sequence
 
 from msgspec.structs import replace

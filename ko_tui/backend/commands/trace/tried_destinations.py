@@ -1,7 +1,5 @@
 """Find the destinations that a pod, VM or node is trying to reach."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.background import background_work

@@ -1,7 +1,5 @@
 """Note the fields of the objects on a path that differ or have no effect."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

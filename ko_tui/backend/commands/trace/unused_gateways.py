@@ -1,7 +1,5 @@
 """Name the gateways and NAT rules that select the source of a request, and that it does not pass."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.cluster.label_selectors import selector_matches

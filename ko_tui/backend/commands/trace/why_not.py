@@ -1,7 +1,5 @@
 """The result of ``--why-not``: the rivals of each flow that drops a packet, or else of the deciding one."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, ClassVar
 

@@ -1,7 +1,5 @@
 """The pods that can have an address or a name, found without listing all pods."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """``whois --interfaces``: the network devices of a pod, VM or node, with their counters and peers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct

@@ -3,8 +3,6 @@
 Sources: kube-ovn pkg/apis/kubeovn/v1; ovn-nb(5), Logical_Router_Port.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """``ko-tui whois``: the owners of an address or a name, or where an address without an owner is."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import Annotated, ClassVar

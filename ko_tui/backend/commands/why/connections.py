@@ -1,7 +1,5 @@
 """Follow the connections that a running pod needs, and give a step for each target."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -35,6 +33,7 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Part
 from ko_tui.ovn.packet import split_port
 from ko_tui.texts.i18n import english, join, tr
+lazy from ko_tui.backend.commands.trace.probe import with_probe
 
 NO_WAY_OUT = "connection.outside"
 PATH_NOT_CHECKED = "pod.unverified"
@@ -122,8 +121,6 @@ def _followed(
             cluster, needed, follow_connections(cluster, [needed.request], cancel)[0], cancel, probe=probe
         )
     if probe and needed.may_probe:
-        from ko_tui.backend.commands.trace.probe import with_probe  # loads all of follow
-
         with fresh_facts():
             result = with_probe(cluster, result, cancel or Cancel(), quiet)
     if needed.is_assumed:

@@ -1,7 +1,5 @@
 """Join the problems of what a pod or Service depends on with its own findings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Find the destinations that a pod is failing to reach now, and trace the worst."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """What a trace that passes does not show about a connection that a pod needs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from ipaddress import ip_address
 

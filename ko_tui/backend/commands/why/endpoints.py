@@ -1,7 +1,5 @@
 """Sum up the endpoints of a Service: how many are ready, and which of them a client does not reach."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Trace the kubelet's probes of a pod that is not ready."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Choose the connections that a running pod needs: to its gateways, to DNS and out of the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
 from typing import Literal, NamedTuple

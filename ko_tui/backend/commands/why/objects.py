@@ -4,8 +4,6 @@ A problem that is not known to affect a pod or Service is only "related", and do
 does a field that has no effect or is unknown. A field that differs gives 1, and a failed read gives 3.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import chain
 from operator import attrgetter

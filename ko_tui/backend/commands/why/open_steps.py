@@ -1,7 +1,5 @@
 """List the steps to a pod's network that are not done: the one that fails, and those that were not reached."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """Begin the reads for one running pod whose arguments are known at the start."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import product
 

@@ -1,7 +1,5 @@
 """State what an object without a problem is for, and what was found about that."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject

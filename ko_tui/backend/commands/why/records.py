@@ -1,7 +1,5 @@
 """Show where the records of a pod's addresses disagree."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Follow one connection to each further port and IP family of a Service."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace

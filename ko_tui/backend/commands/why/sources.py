@@ -1,7 +1,5 @@
 """Find which pods, VMs and nodes can connect to a Service, or to a port of any destination."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The part of ``why`` that is about the guest of a VM, and the answer for a VM without a pod."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace

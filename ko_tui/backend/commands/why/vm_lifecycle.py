@@ -3,8 +3,6 @@
 Source: Kube-OVN, pkg/controller: kubevirt.go and pod.go. The functions raise ClusterError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, nics_of_pod

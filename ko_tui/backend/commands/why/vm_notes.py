@@ -1,7 +1,5 @@
 """Notes on a VM as a whole. Its faults are problems in ``network/ports/``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_port

@@ -1,7 +1,5 @@
 """Add the state of a Deployment, StatefulSet or DaemonSet to the result for one of its pods."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.workloads import Workload

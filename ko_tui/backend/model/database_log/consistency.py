@@ -1,7 +1,5 @@
 """Check that a history ends in the saved database, by comparing the main columns of a few tables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster

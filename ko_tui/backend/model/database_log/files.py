@@ -3,8 +3,6 @@
 The file holds the member's last compaction and every transaction since. Each member compacts at its own times.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from contextlib import suppress
 from math import inf

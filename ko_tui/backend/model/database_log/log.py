@@ -1,13 +1,10 @@
 """Read the transaction history of a cluster's databases, live or saved."""
 
-from __future__ import annotations
-
 import gzip
 import io
 import zlib
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -22,9 +19,7 @@ from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.ovsdb.history import History, read_history
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.util.input_files import InputFile
+lazy from ko_tui.util.input_files import InputFile
 
 MAX_AGE = 60.0  # seconds for which the log of a live cluster is cached
 PROPAGATION_SECONDS = 10.0

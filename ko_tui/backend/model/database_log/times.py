@@ -1,7 +1,5 @@
 """The current time of a cluster, and the times that users type."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 
 from ko_tui.errors import UsageError

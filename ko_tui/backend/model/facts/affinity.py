@@ -3,8 +3,6 @@
 Source: the action commit_lb_aff in ovn-sb(5). The flow outlasts a failed health check of its endpoint.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from ipaddress import ip_address
 

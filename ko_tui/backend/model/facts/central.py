@@ -1,7 +1,5 @@
 """The facts about ovn-central: what its daemons report, and the size of the southbound database."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 
@@ -19,6 +17,7 @@ from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import SkippedError
 from ko_tui.texts.i18n import N_
+lazy from ko_tui.backend.model.flows.logical import flow_counts
 
 DISK_SPACE: tuple[str, ...] = ("df", "-m", "--output=avail,pcent", "/etc/ovn")
 # For the Rust coreutils of Kube-OVN 1.17, which lack -m. Older snapshots and admission policies have only the first.
@@ -68,8 +67,4 @@ def logical_flow_count(model: Model) -> int | None:
     """Return the number of logical flows. On a live cluster it is an upper bound: counting can block the SB leader."""
     if model.cluster.live:
         return max_flows(model.cluster, model.central_max_age("size", SIZE_AGE))
-    from ko_tui.backend.model.flows.logical import (
-        flow_counts,
-    )  # slow to import, and only needed for a snapshot
-
     return sum(flow_counts(model.cluster).value.values())

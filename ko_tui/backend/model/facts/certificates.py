@@ -3,8 +3,6 @@
 All pods mount the Secret kube-ovn-tls at /var/run/tls (Kube-OVN 1.16, both charts).
 """
 
-from __future__ import annotations
-
 import ssl
 from functools import partial
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 All functions raise ClusterError if the database cannot be read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import cached_property
 from operator import is_

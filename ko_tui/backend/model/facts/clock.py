@@ -1,7 +1,5 @@
 """The time by the API server's clock."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from math import inf
 

@@ -3,8 +3,6 @@
 Each function that passes an error on logs it again, some with a prefix of their own (Kube-OVN 1.16, pkg/daemon).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.model.facts.daemon_logs import LogLine

@@ -1,7 +1,5 @@
 """The release and the flags of a cluster's kube-ovn-controller, live or saved."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.missed_reads import before_fallback
 from ko_tui.backend.access.cluster.pods import CONTROLLER

@@ -4,8 +4,6 @@ Names and defaults are those of Kube-OVN 1.10 to 1.16 (pkg/controller/config.go)
 was added.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 import msgspec

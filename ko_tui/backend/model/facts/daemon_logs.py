@@ -1,7 +1,5 @@
 """Read and follow the logs of the daemons on a node, or of the pods that a finding names."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 

@@ -3,8 +3,6 @@
 Source: the Kubernetes documentation, "DaemonSet" and "Taints and Tolerations".
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.label_selectors import OPERATORS, format_selector, selector_matches

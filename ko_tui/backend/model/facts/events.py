@@ -1,7 +1,5 @@
 """When the warnings of Kubernetes are listed. Events are not watched. All functions raise KoError."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from math import inf

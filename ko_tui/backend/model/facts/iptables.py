@@ -5,8 +5,6 @@ so nodes are read with that, and with iptables-nft-save where it fails. The lega
 returns only whole tables, and its ``-S`` takes the xtables lock that kube-proxy needs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 

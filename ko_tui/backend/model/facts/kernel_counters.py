@@ -4,8 +4,6 @@ Each has a name like ``conntrack_full`` or ``tx_errors eth0``, whose first word 
 counter: packets for a tunnel device or a veth that is down, and those above the MTU of a port (Linux 6.1).
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Find and describe what a failing daemon or pod of Kube-OVN has logged."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Kubernetes objects and northbound rows as YAML."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from itertools import pairwise
@@ -9,6 +7,7 @@ from typing import Any
 
 import msgspec
 from msgspec.structs import replace
+lazy import yaml
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.object_cache import whole_object
@@ -94,8 +93,6 @@ def _northbound_row(cluster: Cluster, reference: ObjectRef) -> Any:
 
 def as_yaml(content: Mapping[str, Any]) -> str:
     """Return an object as YAML, without sorting its fields."""
-    import yaml  # slow to import
-
     return str(
         yaml.safe_dump(content, sort_keys=False, allow_unicode=True, default_flow_style=False, width=100)
     )

@@ -3,8 +3,6 @@
 kubectl-ko only queries the leader, but many faults only show in what the other members report.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import Any

@@ -3,8 +3,6 @@
 ovn-controller creates one OpenFlow meter for each such flow (lib/actions.c). It counts all traffic of the QoS rule.
 """
 
-from __future__ import annotations
-
 import re
 
 from msgspec import Struct

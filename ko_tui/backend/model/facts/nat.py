@@ -1,7 +1,5 @@
 """The NAT rules of OVN's routers, and the gateways that apply them. All functions raise UnreadError."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Read a table of nftables. Kube-OVN's image (1.12 to 1.16) has no nft, but that of kube-proxy does."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Sources: ovs-vswitchd(8), ovn-controller(8), ovs-vswitchd.conf.db(5).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress

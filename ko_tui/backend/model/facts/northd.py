@@ -1,7 +1,5 @@
 """The release and the options of ovn-northd, and what depends on them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -3,8 +3,6 @@
 This is one small command (FAULT_COUNTERS), so a trace can afford it. ``drop_counters.py`` reads all drops.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec import Struct, field

@@ -4,8 +4,6 @@ Each round tests the API server, all pingers, all nodes, DNS, and then any exter
 pkg/pinger/ping.go). Its checks of Open vSwitch and ovn-controller are ignored: they always fail without hostPID.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Literal, NamedTuple
 

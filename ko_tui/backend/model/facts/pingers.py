@@ -1,7 +1,5 @@
 """The current results of kube-ovn-pinger on each node, from the end of its log. No command runs for them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

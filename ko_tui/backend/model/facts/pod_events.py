@@ -1,7 +1,5 @@
 """The pods that have not started, and what their events show."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import nics_of_pod
 from ko_tui.backend.access.cluster.missed_reads import note_missed

@@ -1,7 +1,5 @@
 """Read why a pod of Kube-OVN does not start or keeps restarting: its state, logs and events."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The labels of all pods, which the inventory does not keep."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Read what kube-ovn-controller and kube-ovn-cni last reported about a pod, in their logs and in events."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import cached_property, partial

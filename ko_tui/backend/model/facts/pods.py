@@ -3,8 +3,6 @@
 A VM, a sandbox such as gVisor, and a DPDK application keep their addresses elsewhere. Older snapshots lack them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The labels of a namespace, and the rules of a Subnet. The functions raise ClusterError."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The logical ports of a cluster, with their nodes and addresses (ovn-sb(5), Port_Binding)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from math import inf

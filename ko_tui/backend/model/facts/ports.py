@@ -1,7 +1,5 @@
 """The facts about logical ports and their owners. All functions raise UnreadError."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from itertools import accumulate

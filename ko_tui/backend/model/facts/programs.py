@@ -1,7 +1,5 @@
 """Remember which containers lack a program. The spec of a pod does not show that, so the first run finds it out."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import PodRef
 

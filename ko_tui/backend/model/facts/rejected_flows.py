@@ -3,8 +3,6 @@
 ovn-controller logs such a flow once, with a rate limit, and goes on without it (OVN 23.03, controller/lflow.c).
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import NamedTuple
 
@@ -15,6 +13,8 @@ from ko_tui.backend.access.kinds.containers import image_tag
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PodRef
 from ko_tui.errors import KoError
+lazy from ko_tui.backend.model.facts.daemon_logs import read_log
+lazy from ko_tui.ovn.explain.logs.messages import MAX_QUOTED
 
 MAX_AGE = 60.0  # seconds
 _UNKNOWN_FIELD = "expecting field name"  # other errors in a match are those of a user's ACL
@@ -61,9 +61,6 @@ def _release(image: str) -> str:
 
 def _last_error(cluster: Cluster, container: PodRef) -> str | KoError:
     """Return the last error about a flow, or "". A failed read is returned, so that it is not repeated at once."""
-    from ko_tui.backend.model.facts.daemon_logs import read_log  # few traces need the known messages
-    from ko_tui.ovn.explain.logs.messages import MAX_QUOTED
-
     try:
         log = read_log(cluster, container)
     except KoError as error:

@@ -1,7 +1,5 @@
 """The journal of a restore: its plan and the state of each step, so that it can be resumed after a crash."""
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import re

@@ -1,7 +1,5 @@
 """The state of a restore in words, with the commands that resume or undo it."""
 
-from __future__ import annotations
-
 import shlex
 
 from ko_tui.backend.model.facts.restore_journal import PUT_BACK, RestoreJournal

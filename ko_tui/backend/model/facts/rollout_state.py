@@ -1,7 +1,5 @@
 """The pod counts of a workload."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from ko_tui.backend.access.kinds.workloads import Workload

@@ -1,7 +1,5 @@
 """The kernel routes and network devices of a node or pod, from ip(8)."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable

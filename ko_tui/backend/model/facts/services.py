@@ -1,7 +1,5 @@
 """The backends of a load balancer, as a trace names them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

@@ -1,7 +1,5 @@
 """The network stack of a node or pod. Each part is read when it is first needed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial

@@ -3,8 +3,6 @@
 All functions raise ClusterError if the northbound database cannot be read.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from functools import cache

@@ -1,7 +1,5 @@
 """The ports of a node's br-int, from the Interface table of Open vSwitch (ovs-vswitchd.conf.db(5))."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cached_property
 

@@ -6,8 +6,6 @@ An attempt is not visible if it has no route or no free source port, nor on the 
 Sources: tcp(7), nf_conntrack-sysctl.rst of Linux, lib/conntrack-tcp.c of OVS.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Container, Iterable, Iterator, Mapping, Sequence
 from enum import Enum, auto

@@ -4,8 +4,6 @@ The Interface rows of the tunnels show neither: they stay up while the device is
 exactly while the device is up, and a listener on the port may be another program's (Linux 6.1, Open vSwitch 3.1).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial

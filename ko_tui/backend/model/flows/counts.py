@@ -1,7 +1,5 @@
 """Count the packets of logical flows: the sum of their OpenFlow flows on a few nodes, with one exec for each."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import NamedTuple

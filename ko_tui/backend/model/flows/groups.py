@@ -1,7 +1,5 @@
 """The OpenFlow groups of a node, with which it chooses the backend of a Service."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.background import is_background_work
@@ -10,6 +8,7 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.listings import OpenFlowGroup, parse_groups
+lazy from ko_tui.backend.model.flows.openflow import DUMP_GROUPS
 
 MAX_AGE = 300.0  # seconds
 
@@ -18,7 +17,6 @@ def node_groups(
     cluster: Cluster, node: str, cancel: Cancel | None, *, refresh: bool = False
 ) -> Sequence[OpenFlowGroup]:
     """Return the groups of a node; none if they cannot be read. Background work queries no further node."""
-    from ko_tui.backend.model.flows.openflow import DUMP_GROUPS  # loads the parsers of OpenFlow
 
     def read() -> Sequence[OpenFlowGroup]:
         try:

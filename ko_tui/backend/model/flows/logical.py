@@ -1,7 +1,5 @@
 """Read the datapaths and logical flows of the southbound database."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect
 from collections import Counter

@@ -1,7 +1,5 @@
 """Look up an address set or a port group: its members as the flows see them, and its owner."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Literal
 

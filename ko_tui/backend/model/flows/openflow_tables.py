@@ -1,7 +1,5 @@
 """The OpenFlow flows of a node in tables. A table that serves switches and routers is listed once for each."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

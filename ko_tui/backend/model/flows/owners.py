@@ -1,7 +1,5 @@
 """Find the objects behind logical flows: from a flow to its northbound row, and on to its Kubernetes object."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress

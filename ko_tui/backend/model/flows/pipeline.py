@@ -1,7 +1,5 @@
 """The tables of one switch or router, with their flows merged into rules."""
 
-from __future__ import annotations
-
 from collections import ChainMap
 from collections.abc import Callable, Collection, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Find the Service behind the address in a load balancer's flow."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -5,8 +5,6 @@ and these overlap, that flow has the cookie of just one of them (controller/ofct
 NetworkPolicies that select one pod are such a pair.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Mapping
 from math import inf

@@ -1,7 +1,5 @@
 """Find the endpoints that a flow filter names, and the words that stand for them in logical flows."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Survey the logical flows of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import batched
 

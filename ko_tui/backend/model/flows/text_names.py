@@ -1,7 +1,5 @@
 """Resolve the addresses, ports and UUIDs in a pasted text to the objects of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import NamedTuple

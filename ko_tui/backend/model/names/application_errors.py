@@ -1,7 +1,5 @@
 """Find the destination in an application's error, such as ``dial tcp 10.16.0.20:80: i/o timeout``."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The kinds of Kubernetes objects that can be behind a row of OVN."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.registry import KINDS

@@ -1,7 +1,5 @@
 """Find the logical port for ``lsp/NAME[@NODE]``, ``localnet/SUBNET[@NODE]`` or ``lrp/NAME[@SWITCH_PORT[@NODE]]``."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Find the endpoint for a name, an address or a logical port."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Collection, Iterator, Mapping, Sequence, Set
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Corrections for the name of a pod, Service, node or namespace that does not exist."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Find a pod by its name, by a prefix of its name, or by its workload."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Find the policy or security group behind a port group, by computing the row names of the objects that exist."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from functools import partial

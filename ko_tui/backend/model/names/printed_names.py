@@ -1,7 +1,5 @@
 """Find the whole name for a name as a screen prints it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Select endpoints by name, namespace and labels, as the options of commands do."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

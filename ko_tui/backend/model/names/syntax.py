@@ -1,7 +1,5 @@
 """The ways to write an endpoint: as in kubectl, as a DNS name, or as a URL. No function here reads the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 from itertools import takewhile
@@ -14,6 +12,7 @@ from ko_tui.ovn.packet import is_address, split_port
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 from ko_tui.util.short_names import is_shortened
+lazy from ko_tui.backend.access.kinds.registry import KINDS
 
 # The short names that kubectl accepts, from the CRDs and from Kubernetes. A test compares them with recorded CRDs.
 _SHORT_NAMES = {
@@ -126,8 +125,6 @@ def with_key_prefix(text: str) -> str:
 
 @cache
 def _all_kinds_by_alias() -> dict[str, str]:
-    from ko_tui.backend.access.kinds.registry import KINDS  # --help does without it
-
     return {
         **{
             alias: name

@@ -1,7 +1,5 @@
 """The Kubernetes objects behind the ports, datapaths, port groups and addresses in a trace."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

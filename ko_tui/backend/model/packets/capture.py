@@ -1,7 +1,5 @@
 """Capture packets in the cluster, for one endpoint or for several at once."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor

@@ -4,8 +4,6 @@ Formats: RFC 791 (IPv4), 8200 (IPv6), 9293 (TCP), 768 (UDP), 792 and 4443 (ICMP)
 IEEE 802.1Q. An unknown protocol is named by its number. Descriptions use tcpdump's vocabulary and are not translated.
 """
 
-from __future__ import annotations
-
 import zlib
 from ipaddress import IPv4Address, IPv6Address
 

@@ -1,7 +1,5 @@
 """The errors of a packet capture."""
 
-from __future__ import annotations
-
 from ko_tui.errors import ClusterError
 from ko_tui.texts.i18n import N_
 

@@ -1,7 +1,5 @@
 """Read and write the pcap format (pcap-savefile(5))."""
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterator
 

@@ -1,7 +1,5 @@
 """A pcap file that stays valid when the disk fills up."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Find the node, network namespace and interface in which an endpoint's packets can be captured."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 from msgspec.structs import replace
 

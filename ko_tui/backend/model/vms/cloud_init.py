@@ -1,7 +1,5 @@
 """Read the static addresses in the network data of a VM. Source: cloud-init's network formats, versions 1 and 2."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import Sequence
 from functools import lru_cache
@@ -13,6 +11,7 @@ from ko_tui.backend.access.kinds.vms import VirtualMachine
 from ko_tui.backend.model.vms.settings import Origin, Settings, is_default_route
 from ko_tui.errors import UsageError
 from ko_tui.ovn.addresses import in_family, is_plain_address, split_addresses
+lazy from ko_tui.util.yaml_reader import read_yaml
 
 
 class Device(NamedTuple):
@@ -54,8 +53,6 @@ def configured_devices(vm: VirtualMachine) -> Sequence[Device] | None:
 
 @lru_cache(1024)
 def _parse(text: str, encoded: str) -> Sequence[Device] | None:
-    from ko_tui.util.yaml_reader import read_yaml  # slow to import
-
     try:
         (document,) = read_yaml(text or b64decode(encoded), "networkData")
         network = document.get("network", document)

@@ -1,7 +1,5 @@
 """The endpoints of VMs as their guests use them. A VM that cannot be read stays its pod; its checks report that."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

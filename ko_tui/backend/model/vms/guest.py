@@ -3,8 +3,6 @@
 Sources: KubeVirt, pkg/network/namescheme and setup/netstat.go; Kube-OVN, pkg/controller/pod.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from hashlib import sha256
 

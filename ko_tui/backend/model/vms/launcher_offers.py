@@ -3,8 +3,6 @@
 Sources: KubeVirt, pkg/network/dhcp and setup/netpod; Kube-OVN, pkg/daemon/handler.go.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What OVN offers a port by DHCP and router advertisements. Source: ovn-nb(5), DHCP_Options and ipv6_ra_configs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import lru_cache
@@ -14,6 +12,7 @@ from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.vms.settings import Origin, Settings, is_default_route
 from ko_tui.ovn.addresses import canonical_text, in_family, in_networks, split_addresses
 from ko_tui.ovn.ovsdb.rows import Row, many
+lazy from ko_tui.ovn.language.action_parser import parse
 
 _COLUMNS = {4: "dhcpv4_options", 6: "dhcpv6_options"}
 _REQUIRED_OPTIONS = {4: {"server_id", "server_mac", "lease_time"}, 6: {"server_id"}}
@@ -63,8 +62,6 @@ def ovn_offer(model: Model, port: Endpoint, family: int) -> Settings:
 @lru_cache(1024)
 def _is_valid(action: str) -> bool:
     """ovn-northd copies the options into an action. If that does not parse, ovn-controller skips its flow."""
-    from ko_tui.ovn.language.action_parser import parse  # slow to import
-
     try:
         parse(action)
     except ValueError:

@@ -1,7 +1,5 @@
 """The IP settings of a guest's NIC."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 from msgspec import Struct

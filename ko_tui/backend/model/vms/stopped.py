@@ -1,7 +1,5 @@
 """What a VM has without a pod: its definition, and the addresses that Kube-OVN keeps for it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

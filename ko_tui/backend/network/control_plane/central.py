@@ -1,7 +1,5 @@
 """The facts about ovn-central: its pods, the members of both databases, and ovn-northd. They raise UnreadError."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import ClassVar

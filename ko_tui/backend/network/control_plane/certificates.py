@@ -1,7 +1,5 @@
 """Check that the certificates of OVN do not expire. A cluster without TLS costs no command."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Check that the workloads of Kube-OVN have their pods, and one version."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator
 
 from ko_tui.backend.access.cluster.pods import CENTRAL

@@ -1,7 +1,5 @@
 """Check that kube-ovn-controller renews its lease, and gives pods their addresses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from threading import Lock
 from typing import Self

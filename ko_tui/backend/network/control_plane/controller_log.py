@@ -1,7 +1,5 @@
 """Find errors that the ready leaders of kube-ovn-controller and ovn-central log. Each costs one log request."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster

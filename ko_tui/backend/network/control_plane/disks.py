@@ -1,7 +1,5 @@
 """Check the free space for the files of the databases."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.missed_reads import note_missed

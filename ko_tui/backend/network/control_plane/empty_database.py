@@ -3,8 +3,6 @@
 A single ovn-central moves a damaged file away, and starts with an empty one (Kube-OVN 1.16, dist/images/start-db.sh).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, PINGER, tool_container

@@ -3,8 +3,6 @@
 A healthy pod costs no request. What was read about a container that has ended is kept until it starts again.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 The checks are facts, since their counts change often and their results do not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Self
 

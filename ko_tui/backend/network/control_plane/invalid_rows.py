@@ -1,7 +1,5 @@
 """Find the values in northbound rows that ovn-northd cannot parse."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Find the nodes without kube-proxy, in a cluster that runs it as a DaemonSet."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster

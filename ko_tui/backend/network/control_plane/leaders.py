@@ -1,7 +1,5 @@
 """Check the labels and the Services that point to the leaders in ovn-central."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Check that one ovn-northd is active, and that the others can take over."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Self
 

@@ -1,7 +1,5 @@
 """What follows if a component of Kube-OVN does not work."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.access.cluster.components import ADD_ONS, OVS, OVS_DPDK

@@ -1,7 +1,5 @@
 """Find the nodes that a DaemonSet of Kube-OVN leaves out. Kubernetes counts such a DaemonSet as complete."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Self
 

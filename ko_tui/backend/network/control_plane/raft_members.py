@@ -1,7 +1,5 @@
 """Check each server of a database: that it responds, keeps up, and has an intact file."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Self
 

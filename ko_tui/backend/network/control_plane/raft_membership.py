@@ -1,7 +1,5 @@
 """Check who belongs to a Raft cluster: servers that do not get in or were removed, and NODE_IPS."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Check that the servers of a database form one cluster with one leader."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Derive the state of a Raft cluster from its members' reports, some of which may be missing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName

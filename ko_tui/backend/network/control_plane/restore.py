@@ -1,7 +1,5 @@
 """Check for a restore that is running or was interrupted, and for an ovn-central that was left stopped."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Literal
 

@@ -4,8 +4,6 @@ Logical flows are not compared. Southbound rows that ovn-northd adds by itself, 
 and the ports of type chassisredirect, are ignored.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Check for pods of Kube-OVN that do not start or keep restarting: the cause, and what follows from it."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Self
 

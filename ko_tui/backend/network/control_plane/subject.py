@@ -1,7 +1,5 @@
 """The parts of the control plane as subjects."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from functools import partial
 from typing import Any, ClassVar, Self

@@ -1,7 +1,5 @@
 """The state of the control plane, for tables and JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct

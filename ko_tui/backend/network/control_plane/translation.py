@@ -1,7 +1,5 @@
 """Find the changes that ovn-northd has not translated in its usual time."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from operator import is_
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Check that commands reach the pods of Kube-OVN. Where none does, OVN may still be healthy."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Self
 

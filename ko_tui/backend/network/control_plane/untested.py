@@ -15,8 +15,6 @@ DEFAULT_VPC, kube-ovn-cni needs ``--cluster-router``, which neither chart sets. 
 fail.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.components import OVS_DPDK, SPEAKER

@@ -1,7 +1,5 @@
 """The facts about the workloads of Kube-OVN."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import ClassVar

@@ -3,8 +3,6 @@
 findings/bfd-*.sh show the behaviour of OVN 23.03 and 26.09 that these checks rest on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_interface
 from typing import Self

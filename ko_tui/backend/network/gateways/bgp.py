@@ -4,8 +4,6 @@ The speaker has no metric for its sessions, and at its default log level a sessi
 But its image has the client ``gobgp``, which queries it on localhost (Kube-OVN 1.14 to 1.16, pkg/speaker).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple, Self

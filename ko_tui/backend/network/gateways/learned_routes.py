@@ -4,8 +4,6 @@ Kube-OVN builds ovn-ic's denylist from the Subnets (pkg/ovn_ic_controller, setAu
 that was added by hand. tests/lab/test_interconnection.py has the real packets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import ClassVar
 

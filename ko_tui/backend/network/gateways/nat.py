@@ -4,8 +4,6 @@ The controller applies them once for each pod, and never checks them again (Kube
 vpc_nat_gateway.go). A pod that gets a new network namespace, as after a reboot, loses them while they stay ready.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple, Self

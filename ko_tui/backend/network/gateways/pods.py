@@ -4,8 +4,6 @@ A VpcNatGateway translates with iptables (kube-ovn dist/images/vpcnatgateway/nat
 masquerades (dist/images/init-vpc-egress-gateway.sh). The functions raise ClusterError unless noted otherwise.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """Find routes and router policies that cannot work, although OVN matches the objects."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Compare gateways with what they depend on: their pods, the pods that they select, and their nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The network stack of a gateway's pod, as its own container sees it. Reads raise ClusterError."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Check the nodes through which the pods of a subnet leave the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.nodes import Node

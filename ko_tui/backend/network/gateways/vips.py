@@ -1,7 +1,5 @@
 """Find the VIPs that cannot leave the cluster, because a distributed gateway routes by the pods of each node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.subnets import Subnet

@@ -1,7 +1,5 @@
 """The first packet of a connection between two ends, and what it shows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import filterfalse
 

@@ -1,7 +1,5 @@
 """Find a port whose DHCP request gets no offer, or an offer with the wrong gateway."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 

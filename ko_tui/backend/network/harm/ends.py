@@ -1,7 +1,5 @@
 """The ends that exist: running pods, nodes, and addresses outside the cluster."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence

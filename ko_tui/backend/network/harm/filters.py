@@ -1,7 +1,5 @@
 """Find a connection that the ACLs block although the policies allow it, or pass although a policy forbids it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from itertools import islice, product
 from operator import itemgetter

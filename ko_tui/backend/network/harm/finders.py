@@ -1,7 +1,5 @@
 """Choose the packets that can show harm in a difference."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.subnets import Subnet

@@ -1,7 +1,5 @@
 """The values that a match distinguishes, and whether it matches a connection."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from ko_tui.backend.network.harm.connections import Connection, PortNumber

@@ -1,7 +1,5 @@
 """Find a connection that an OvnFip, OvnSnatRule or OvnDnatRule should translate, and that OVN does not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import product
 

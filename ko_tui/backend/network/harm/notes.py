@@ -1,7 +1,5 @@
 """The notes about differences in which no packet shows harm."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Keep a difference as a problem if a packet shows harm in it, and turn each other one into a note."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
 from itertools import chain, zip_longest

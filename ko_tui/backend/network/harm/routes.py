@@ -1,7 +1,5 @@
 """Where the objects send a packet: by the routes and policies that they should have."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Find a connection that ports, routes or router policies lose, misdirect, or pass against the objects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, islice, product
 

@@ -1,7 +1,5 @@
 """What the searches for harm share: the flows, the ends, and the policies of each end."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

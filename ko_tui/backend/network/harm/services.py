@@ -1,7 +1,5 @@
 """Find a connection to a Service that is lost, reaches an old endpoint, or can never reach a ready one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator, Sequence
 from itertools import islice
 

@@ -1,7 +1,5 @@
 """Send a connection's first packet through the logical flows, as the hosts at its ends would."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from ipaddress import IPv4Address, IPv6Address
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Read the conditions, events and log lines about an object. The functions raise only when cancelled."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial

@@ -4,8 +4,6 @@ In Kube-OVN, each function that passes an error on logs it again. Only the last 
 the first has the cause.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from math import nan
 

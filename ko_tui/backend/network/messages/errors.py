@@ -1,7 +1,5 @@
 """Turn the errors in a log into problems. One with a known effect is named after that; any other is a note."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Sequence
 from typing import Self
 

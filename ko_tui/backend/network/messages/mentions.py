@@ -1,7 +1,5 @@
 """Find the names and addresses of objects in log lines."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 

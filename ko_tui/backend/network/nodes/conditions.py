@@ -1,7 +1,5 @@
 """Check what a Kubernetes node reports about itself."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.base import StatusCondition

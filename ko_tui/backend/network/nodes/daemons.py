@@ -1,7 +1,5 @@
 """Check ovs-vswitchd and ovn-controller of a node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.cluster.pods import KubeOvnNotFoundError, OvsNotReadyError

@@ -1,7 +1,5 @@
 """Check a node's devices to the pods and to the physical networks."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Self
 

@@ -1,7 +1,5 @@
 """Find the OpenFlow flows of a node that have dropped packets, and that do not come from OVN's database."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from functools import partial
 

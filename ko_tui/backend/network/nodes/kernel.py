@@ -1,7 +1,5 @@
 """Check that a node routes, forwards and translates packets. A trace mostly follows its own packet instead."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Self

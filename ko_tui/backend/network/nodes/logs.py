@@ -1,7 +1,5 @@
 """Find the errors in the logs of a node's daemons. A trace reads them only if its connection is in doubt."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from functools import partial
 from typing import Self

@@ -1,7 +1,5 @@
 """Check that a node has room for new connections, and has no drops that a healthy one never has."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 
 from ko_tui.backend.model.facts.nodes import NoResponse, flow_count, in_userspace, node_load

@@ -1,7 +1,5 @@
 """Report the real packets that the kube-ovn-pinger of a node loses, whatever the databases predict."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.label_selectors import selector_matches

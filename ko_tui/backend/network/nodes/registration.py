@@ -1,7 +1,5 @@
 """Check that each node has one chassis, and each chassis a node."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator
 from typing import Self

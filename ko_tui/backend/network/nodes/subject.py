@@ -1,7 +1,5 @@
 """A node as a subject."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from functools import partial
 from typing import ClassVar, Self

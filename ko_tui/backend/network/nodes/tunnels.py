@@ -1,7 +1,5 @@
 """Check a node's tunnels to the other nodes: their types, addresses, device, ports, routes and MTU."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from itertools import pairwise, takewhile

@@ -1,7 +1,5 @@
 """Check that the physical network has followed a change of a VLAN ID."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from typing import Self
 

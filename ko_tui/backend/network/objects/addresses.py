@@ -1,7 +1,5 @@
 """Find the addresses that an object sends packets to, and that no port has."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 
 import msgspec

@@ -3,8 +3,6 @@
 The advice is never to remove a finalizer: what its owner still has to clean up is not known.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 from contextlib import suppress
 

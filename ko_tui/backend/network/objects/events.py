@@ -1,7 +1,5 @@
 """Find the Warning events about objects of Kube-OVN and about the network of nodes that are not resolved."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial

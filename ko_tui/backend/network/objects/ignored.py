@@ -1,7 +1,5 @@
 """Find the objects and annotations that kube-ovn-controller ignores, because a flag turns their feature off."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Find the objects of Kube-OVN that are not ready or were rejected."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 

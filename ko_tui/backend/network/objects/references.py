@@ -1,7 +1,5 @@
 """Find references to objects that do not exist."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator
 
 from ko_tui.backend.access.kinds.base import TypedObject

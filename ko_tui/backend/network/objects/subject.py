@@ -1,7 +1,5 @@
 """The subject types that an object of any kind has, each named after what its checks read."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from typing import ClassVar, Self

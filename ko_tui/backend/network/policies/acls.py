@@ -1,7 +1,5 @@
 """An ACL that Kube-OVN writes, and the two directions of traffic."""
 
-from __future__ import annotations
-
 from collections.abc import (
     Iterator,
 )

@@ -3,8 +3,6 @@
 Names, priorities and matches are those of Kube-OVN 1.13 to 1.17 (pkg/controller, pkg/ovs/ovn-nb-acl.go).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.network.policies.acls import DIRECTIONS, AclSpec, TrafficDirection

@@ -3,8 +3,6 @@
 Sources: the Kubernetes API reference, the Network Policy API v1alpha1 and v1alpha2, and kube-ovn pkg/apis/kubeovn/v1.
 """
 
-from __future__ import annotations
-
 from collections.abc import (
     Sequence,
 )

@@ -3,8 +3,6 @@
 Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities; ``pass`` skips the rest of a tier.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 from itertools import groupby

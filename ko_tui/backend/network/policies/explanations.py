@@ -1,7 +1,5 @@
 """Explain which rule of a policy or security group blocks a connection, or comes closest to allowing it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from operator import itemgetter
 

@@ -4,8 +4,6 @@ kube-ovn-controller writes them in a periodic pass, up to a minute after the fir
 to 1.17, checkAndUpdateNodePortGroup in pkg/controller/node.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.nodes import Node

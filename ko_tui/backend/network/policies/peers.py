@@ -3,8 +3,6 @@
 To add a type, add its struct to ``PolicyPeer`` and its field to ``decoding.py``. mypy names the other places.
 """
 
-from __future__ import annotations
-
 from collections.abc import (
     Callable,
     Iterable,

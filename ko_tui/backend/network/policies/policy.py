@@ -1,7 +1,5 @@
 """One form for a NetworkPolicy, a cluster-wide policy such as AdminNetworkPolicy, and a SecurityGroup."""
 
-from __future__ import annotations
-
 from collections.abc import (
     Sequence,
 )

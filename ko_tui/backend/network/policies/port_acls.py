@@ -4,8 +4,6 @@ Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities. Th
 switch on which the group has a port; only their matches limit them to its members.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Container, Iterable, Iterator, Sequence
 from functools import cache, partial

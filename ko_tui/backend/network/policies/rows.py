@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.12 to 1.17, pkg/controller and pkg/ovs/ovn-nb-acl.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Names, priorities and matches are those of Kube-OVN 1.12 to 1.17 (pkg/controller, pkg/ovs).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

@@ -1,7 +1,5 @@
 """The pods that a policy or security group applies to."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ko_tui.backend.access.cluster.connection import Cluster

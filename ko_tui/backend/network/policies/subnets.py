@@ -1,7 +1,5 @@
 """The ACLs of a Subnet. Source: Kube-OVN 1.12 to 1.17, pkg/ovs/ovn-nb-acl.go."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.kinds.subnets import Subnet

@@ -1,7 +1,5 @@
 """Summarize a policy of any kind, or a security group: what it selects, and each rule in a few words."""
 
-from __future__ import annotations
-
 from ko_tui.backend.network.policies.explanations import describe_group_rule
 from ko_tui.backend.network.policies.peers import (
     GroupMembers,

@@ -3,8 +3,6 @@
 Another component, such as Cilium, may enforce them. OVN's flows then do not decide whether a connection works.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import partial
 from typing import NamedTuple

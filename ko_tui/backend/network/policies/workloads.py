@@ -1,7 +1,5 @@
 """Select the pods, nodes and named ports that a policy refers to, so that a change repeats few comparisons."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Hashable, Iterable, Iterator, Mapping, Sequence, Set
 from functools import cached_property, partial
 from typing import assert_never

@@ -1,7 +1,5 @@
 """Check that a port is bound to the right node, and only there (ovn-sb(5), Port_Binding)."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Self
 

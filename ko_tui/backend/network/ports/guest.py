@@ -1,7 +1,5 @@
 """Compare what a guest has and is offered with its ports and subnets. The functions raise UnreadError."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """The problems of a guest's NIC. The guest itself is not read, so most give a packet no certain verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from typing import ClassVar
 

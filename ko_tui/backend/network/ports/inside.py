@@ -1,7 +1,5 @@
 """Check that a pod still has the addresses and the default route that Kube-OVN gave it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.model.facts.pods import (

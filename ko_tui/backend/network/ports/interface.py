@@ -1,7 +1,5 @@
 """Check the interface of a bound port on its node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.model.facts.nodes import bridge

@@ -3,8 +3,6 @@
 Source: Kube-OVN, pkg/controller: pod.go and vip.go. The functions raise UnreadError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Self
 

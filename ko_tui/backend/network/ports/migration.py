@@ -3,8 +3,6 @@
 tests/lab/test_migration.py has the real packets of each phase.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import ClassVar
 

@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.14 to 1.16, pkg/controller/node.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.14 to 1.16, pkg/controller/pod.go and inspection.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Compare the five places that record the addresses of a NIC."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple, Self
 

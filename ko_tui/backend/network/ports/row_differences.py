@@ -1,7 +1,5 @@
 """The ways in which the northbound rows of a pod's port can be wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

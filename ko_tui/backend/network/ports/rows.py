@@ -1,7 +1,5 @@
 """Check that a port exists, is enabled, and has addresses of its own."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import logical_port

@@ -1,7 +1,5 @@
 """Logical ports as subjects."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from functools import partial

@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.14 to 1.16, markAndCleanLSP in pkg/controller/gc.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT

@@ -3,8 +3,6 @@
 Sources: the Kubernetes API reference (EndpointSlice), kube-proxy 1.28, and kube-ovn pkg/controller/endpoint_slice.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from msgspec import Struct, ValidationError

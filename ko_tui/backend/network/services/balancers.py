@@ -1,7 +1,5 @@
 """Find the load balancers of a Service by its addresses and their switches, whatever their names are."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 kube-ovn-controller copies the former into the latter, usually within a second (kube-ovn pkg/controller/endpoint.go).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from itertools import product
 from typing import NamedTuple

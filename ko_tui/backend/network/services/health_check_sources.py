@@ -4,8 +4,6 @@ The switch then answers ARP for the gateway with the MAC address of the checks. 
 if the router has the load balancer too (findings/health-check-from-gateway-address.sh).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.subnets import Subnet

@@ -1,7 +1,5 @@
 """The endpoints of a Service that OVN's health check keeps out of its load balancer (ovn-sb(5), Service_Monitor)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from math import inf
 

@@ -4,8 +4,6 @@ The controller sets up the pod, requests the MAC address of the attachment's gat
 and only then writes the address to the Service (Kube-OVN 1.14 to 1.16, service_lb.go and lb-svc.sh).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Find the Services without a ready endpoint. That is a fault if they had one within the last hour."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from math import inf
 

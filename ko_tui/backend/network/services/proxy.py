@@ -5,8 +5,6 @@ kube-proxy translates it on the node that OVN hands the packet to. Kube-OVN masq
 address on the join subnet (kube-ovn 1.16, pkg/daemon/gateway_linux.go).
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from enum import StrEnum
 

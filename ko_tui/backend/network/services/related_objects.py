@@ -1,7 +1,5 @@
 """The Services of a pod and the backends of a Service, for the details of an endpoint."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from ko_tui.backend.access.cluster.connection import Cluster

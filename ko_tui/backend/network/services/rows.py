@@ -1,7 +1,5 @@
 """Compare Services and their EndpointSlices with the virtual addresses of load balancers, in both directions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import ClassVar
 

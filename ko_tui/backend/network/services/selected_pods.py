@@ -1,7 +1,5 @@
 """Why a Service has no ready endpoint."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.label_selectors import format_selector

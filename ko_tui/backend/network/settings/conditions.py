@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.16, pkg/daemon/gateway.go, and subnet.go, pod.go and endpoint_slice.go in pkg/controller.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 from ko_tui.backend.access.kinds.pods import Pod

@@ -1,7 +1,5 @@
 """Give each field of an object its effect. The functions raise only when cancelled."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 
@@ -24,6 +22,8 @@ from ko_tui.backend.network.settings.fields import (
 from ko_tui.backend.network.settings.kernel_readers import KERNEL_READERS, mtu_in_pod
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
+lazy from ko_tui.backend.network.settings.readers import READERS
+lazy from ko_tui.backend.network.settings.rows import effect_in_rows
 
 _UNKNOWN = Found(FieldEffect.NOT_CHECKED, "")
 
@@ -31,9 +31,6 @@ _UNKNOWN = Found(FieldEffect.NOT_CHECKED, "")
 def object_settings(model: Model, item: TypedObject) -> list[Setting]:
     """Return all that is set in an object."""
     # These load all writers, which a trace does without.
-    from ko_tui.backend.network.settings.readers import READERS
-    from ko_tui.backend.network.settings.rows import effect_in_rows
-
     fields = list(set_fields(model, item))
     readers: list[Reader] = [_unmet_condition, _missing_target, _other_status, partial(_look_up, READERS)]
     if not (

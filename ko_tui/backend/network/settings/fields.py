@@ -1,7 +1,5 @@
 """The fields and annotations that a user has set in an object."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from enum import StrEnum

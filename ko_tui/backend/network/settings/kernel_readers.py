@@ -1,7 +1,5 @@
 """Read the MTUs and routes that fields should give. A trace has read these already. All functions raise KoError."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Read the effects of fields that the writers do not give. Readers raise KoError; None means no answer."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from itertools import product

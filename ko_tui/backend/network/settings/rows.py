@@ -1,7 +1,5 @@
 """Find the rows that a field gives: run the writers with and without it, and look up the difference."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 

@@ -3,8 +3,6 @@
 A pod, Vip or EIP may ask for an address in ``excludeIps``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import chain
 

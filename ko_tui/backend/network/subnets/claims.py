@@ -3,8 +3,6 @@
 They are split into shards by the last bits of an address, so that a changed pod repeats only the work for its shard.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from itertools import chain

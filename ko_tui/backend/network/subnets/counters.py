@@ -1,7 +1,5 @@
 """Check the counts of free and used addresses. Source: Kube-OVN 1.14 to 1.16, calcSubnetStatusIP."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.ips import IP

@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.14 to 1.16, handleAddNode in pkg/controller/node.go, which also counts a rejected Subnet.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import has_port

@@ -1,7 +1,5 @@
 """Compare the IP objects with the pods. Source: Kube-OVN 1.14 to 1.16, pkg/controller: ip.go and gc.go."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import chain

@@ -1,7 +1,5 @@
 """The repair of the VLAN of a localnet port."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.subnets import INVALID_VLAN, VLAN_IDS
 from ko_tui.backend.network.difference import nbctl_command
 from ko_tui.texts.i18n import tr

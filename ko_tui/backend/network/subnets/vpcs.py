@@ -1,7 +1,5 @@
 """Check that subnets which can reach each other do not overlap, and that a peering has both sides."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Write the rows of a VpcEgressGateway. Source: Kube-OVN 1.14 to 1.16, pkg/controller/vpc_egress_gateway.go."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
 

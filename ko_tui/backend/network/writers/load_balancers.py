@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.14 to 1.16, pkg/controller/init.go and pkg/ovs/ovn-nb-load_balancer.go.
 """
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.network.writers.reconciliation import Reconciliation
 from ko_tui.ovn.ovsdb.rows import Row

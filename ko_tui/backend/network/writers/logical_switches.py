@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.14 to 1.17, pkg/controller/subnet.go.
 """
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.network.writers.load_balancers import vpc_balancers

@@ -1,7 +1,5 @@
 """Write OvnFip, OvnSnatRule and OvnDnatRule. Source: Kube-OVN 1.14 to 1.16, pkg/controller/ovn_*.go."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.base import NatRuleFields
 from ko_tui.backend.access.kinds.ovn_nat import OvnNatRule
 from ko_tui.backend.network.writers.load_balancers import BALANCER, flush_options

@@ -1,7 +1,5 @@
 """Write the router policies that lead to a node. Source: Kube-OVN 1.14 to 1.16, pkg/controller/node.go."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.model.facts.static_routes import NODE_PRIORITY
 from ko_tui.backend.network.writers.reconciliation import Reconciliation

@@ -1,7 +1,5 @@
 """Northbound rows in memory, which a writer adds step by step as kube-ovn-controller does."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 from typing import Any

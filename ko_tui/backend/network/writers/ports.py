@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.12 to 1.17, pkg/controller/pod.go and pkg/ovs/ovn-nb-logical_switch_port.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """What the writers work with: the objects of a cluster, the flags of its controller, and a draft of the rows."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from zlib import crc32

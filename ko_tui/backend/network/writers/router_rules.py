@@ -1,7 +1,5 @@
 """What a RouterLBRule needs and writes besides its Service. Source: Kube-OVN 1.17, pkg/controller/router_lb_rule.go."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.access.kinds.ovn_nat import OvnDnatRule, OvnEip

@@ -3,8 +3,6 @@
 Source: the Kubernetes documentation, "EndpointSlices", and kube-controller-manager 1.34.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.17, pkg/controller/service_proxy_fallback.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.services import ServiceCIDR, ready_cidrs

@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.14 to 1.17, pkg/controller/service.go, endpoint_slice.go and service_nodeport.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import product
 from typing import NamedTuple

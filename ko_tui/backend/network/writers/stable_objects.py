@@ -1,7 +1,5 @@
 """Objects without the fields that change all the time, so that a writer runs again only if its rows may change."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 

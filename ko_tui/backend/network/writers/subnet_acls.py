@@ -1,7 +1,5 @@
 """Write the ACLs of a Subnet."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

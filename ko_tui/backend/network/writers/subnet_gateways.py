@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.14 to 1.16, pkg/controller/subnet.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from ko_tui.backend.access.cluster.label_selectors import selector_matches

@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.14 to 1.16, pkg/controller/subnet.go and pkg/ovs/ovn-nb-dhcp_options.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.kinds.subnets import Subnet

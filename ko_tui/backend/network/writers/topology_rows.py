@@ -1,7 +1,5 @@
 """Write the ports, routes and policies of logical switches and routers. Source: Kube-OVN 1.14 to 1.16, pkg/ovs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 

@@ -3,8 +3,6 @@
 Source: Kube-OVN 1.14 to 1.16, pkg/controller/subnet.go and vlan.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from ko_tui.backend.access.kinds.subnets import Subnet, Vlan

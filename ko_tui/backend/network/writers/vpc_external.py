@@ -1,7 +1,5 @@
 """Write the ports of a Vpc's router to external networks, and its BFD. Source: Kube-OVN 1.14 to 1.16, vpc.go."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ko_tui.backend.access.cluster.label_selectors import selector_matches

@@ -1,7 +1,5 @@
 """Write the router of a Vpc, with its routes and peerings. Source: Kube-OVN 1.14 to 1.16, pkg/controller/vpc.go."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.vpcs import Vpc

@@ -1,7 +1,5 @@
 """Show in a trace that one of its checks has crashed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import wraps
 from typing import Concatenate

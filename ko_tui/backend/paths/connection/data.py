@@ -1,7 +1,5 @@
 """A connection as plain data: for each endpoint, the hops of the request and of the reply."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property
 from typing import Unpack

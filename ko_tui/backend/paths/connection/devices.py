@@ -1,7 +1,5 @@
 """Pass a packet through a network device: XDP, traffic control, and the chains of nftables below IP."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Literal
 

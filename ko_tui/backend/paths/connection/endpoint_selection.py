@@ -4,8 +4,6 @@ Upstream OVN hashes each connection. The OVN of Kube-OVN 1.14 and 1.15 is patche
 (dist/images/Dockerfile.base), which shows in the OpenFlow groups of a node, but not in the logical flows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Compare what a node's kernel does with what the objects of the cluster ask of it. All functions raise PathEnds."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_port
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER

@@ -1,7 +1,5 @@
 """Explain the outcome of a connection. These functions read nothing, and cannot change that outcome."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 

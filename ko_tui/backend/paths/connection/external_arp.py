@@ -4,8 +4,6 @@ Kube-OVN's ovn-northd can add a flow that keeps ARP and ND requests from routers
 northd-bcast-*). Its exceptions differ between releases, so the request is traced.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 
 from msgspec.structs import replace
@@ -26,6 +24,7 @@ from ko_tui.ovn.addresses import in_family, in_networks, split_addresses
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.packet import IP_PROTOCOLS, is_address, split_port
 from ko_tui.texts.i18n import tr
+lazy from ko_tui.backend.network.difference import nbctl_command
 
 _ROUTER_MAC = "0a:00:00:00:00:02"  # any that OVN does not have
 _ROUTER_ADDRESSES = {4: "169.254.0.1", 6: "fe80::1"}  # likewise
@@ -102,8 +101,6 @@ def _is_answered(resolution: Resolution, owners: Sequence[str]) -> bool:
 
 
 def _finding(address: str, option: str) -> Finding:
-    from ko_tui.backend.network.difference import nbctl_command  # loads the comparisons
-
     title = tr(
         "OVN does not deliver {protocol} requests for {address} from the physical network. The connection "
         "works only while the router there has its MAC address cached.",

@@ -3,8 +3,6 @@
 Failed attempts stay visible after a repair, so only their order with the successes counts. Silence proves nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from math import inf
 from typing import NamedTuple

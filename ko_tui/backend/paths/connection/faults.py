@@ -1,7 +1,5 @@
 """The ways in which a kernel loses a packet. ``{place}`` is the pod or node."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ko_tui.backend.model.facts import stack

@@ -1,7 +1,5 @@
 """Pass a packet through the rules of iptables and nftables in a pod or node."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from functools import cached_property

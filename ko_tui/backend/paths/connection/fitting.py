@@ -1,16 +1,11 @@
 """Choose the stages of a path that get a row on a screen."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Collection
-from typing import TYPE_CHECKING
 
 from ko_tui.ovn.explain.model import Weight
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.rows import WholePath
-    from ko_tui.ovn.explain.trace.rail import RailRow
+lazy from ko_tui.backend.paths.connection.rows import WholePath
+lazy from ko_tui.ovn.explain.trace.rail import RailRow
 
 
 def fitting_rows(path: WholePath, room: int, needed: Collection[int]) -> list[RailRow]:

@@ -1,7 +1,5 @@
 """Make a path of a walk through the hosts. Where that ends early, the databases give the rest."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.model.packet_findings import verdict_finding

@@ -1,7 +1,5 @@
 """Read the paths of a connection through the kernels, OpenFlow and the tunnels."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """The pods, nodes and other machines that a connection passes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from typing import NamedTuple

@@ -4,8 +4,6 @@ The evidence has one order: what a probe saw, what the application's own connect
 logical flows do, and what could happen. The last three are ordered by :func:`obstacle`.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.model.outcome import Outcome

@@ -1,7 +1,5 @@
 """What the kernel of a pod or node does with the packets of one connection, in the order of netfilter's hooks."""
 
-from __future__ import annotations
-
 from ipaddress import ip_address
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Trace the parts of a connection that are in OVN, each with the packet that a kernel really sends."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import takewhile
 

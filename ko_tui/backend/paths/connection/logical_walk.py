@@ -1,7 +1,5 @@
 """Walk a connection on the databases and objects alone. Each host is taken to do what its objects request."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.model.packet_findings import verdict_finding

@@ -1,7 +1,5 @@
 """Read the meters that a packet passes, on their nodes."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.model.facts.meters import meter_drops, meter_owner, meter_switches

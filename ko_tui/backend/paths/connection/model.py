@@ -1,7 +1,5 @@
 """A connection with its outcome and its explanation."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from functools import cached_property
 

@@ -1,7 +1,5 @@
 """A trace for a form that is being edited. It runs no command in the cluster."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

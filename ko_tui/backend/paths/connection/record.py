@@ -1,7 +1,5 @@
 """The hops of a walk through the hosts, and the ways in which it can end early."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 

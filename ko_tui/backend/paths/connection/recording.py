@@ -1,7 +1,5 @@
 """Compare a connection that is replayed from a snapshot with what was recorded for it."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.recorded import RecordedConnection

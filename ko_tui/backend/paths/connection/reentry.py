@@ -1,7 +1,5 @@
 """Recognize a request that returns to the cluster over a physical network, whose routes cannot be read."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """The reply of a traced packet: its request, and whether it reaches the sender."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from msgspec.structs import replace

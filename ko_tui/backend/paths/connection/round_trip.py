@@ -1,7 +1,5 @@
 """Follow connections from socket to socket, as far as the cluster can be read."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Sequence
 from functools import partial
 from itertools import chain
@@ -36,6 +34,7 @@ from ko_tui.backend.paths.trace.sender_port import (
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Part
 from ko_tui.texts.i18n import tr
+lazy from ko_tui.backend.paths.connection.host_reads import can_read_path, plan_reads, walk_hosts
 
 VERDICT_ERRORS = (
     NoDestinationMacError,
@@ -67,8 +66,6 @@ def complete_connection(
 
 def read_whole_path(cluster: Cluster, trace: Connection, cancel: Cancel | None) -> Connection:
     """Return the trace of a request with its reply, and with the hops on the hosts if these can be read."""
-    from ko_tui.backend.paths.connection.host_reads import can_read_path, walk_hosts  # loads many parsers
-
     reads_kernels = can_read_path(cluster, trace.plan)
     trace = trace_reply(cluster, trace, cancel=cancel, reads_kernels=reads_kernels)
     return walk_hosts(cluster, trace) if reads_kernels else _with_reentry(trace)
@@ -105,8 +102,6 @@ def follow_connections(
     follow = partial(_follow, cluster, cancel)
     if not cluster.live:
         return [follow(make(request)) for request in requests]
-    from ko_tui.backend.paths.connection.host_reads import plan_reads  # loads many parsers
-
     with ContextPool(_PARALLEL, thread_name_prefix="ko-connection") as pool:  # a trace waits for cluster.pool
         plans = list(pool.map(make, requests))
         reads = pool.map(

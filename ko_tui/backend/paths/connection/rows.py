@@ -1,10 +1,7 @@
 """The rows of a whole connection: the request, a lost reply, the OpenFlow tables, and the points with packets."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -16,17 +13,15 @@ from ko_tui.ovn.explain.model import ExplainedStage, PathStep, Weight, without_i
 from ko_tui.ovn.explain.trace.effect import sets_next_hop
 from ko_tui.ovn.explain.trace.rail import Rail, RailRow, make_rail
 from ko_tui.ovn.output.trace_model import MISROUTED
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.recorded import PointCounts
-    from ko_tui.backend.paths.connection.model import Connection
-    from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
+lazy from ko_tui.backend.access.recorded import PointCounts
+lazy from ko_tui.backend.paths.connection.model import Connection
+lazy from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 
 
 class WholePath(Struct, frozen=True, dict=True):
     """The path of a trace. The stages of a lost reply are numbered after those of the request."""
 
-    result: Connection
+    result: "Connection"
     shows_tables: bool = False
 
     @cached_property

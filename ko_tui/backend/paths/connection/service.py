@@ -1,7 +1,5 @@
 """A trace to a Service. A connection may be sent to any of its endpoints, so each of them is checked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Name the setting behind each step that turns, translates or tags a packet, or hands it to a physical network."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Find the socket that gets a request."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.stack import IGNORE_PINGS
 from ko_tui.backend.model.unread import UnreadError

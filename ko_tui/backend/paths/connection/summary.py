@@ -1,7 +1,5 @@
 """The result of a connection in one or two sentences, for the commands that list many."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

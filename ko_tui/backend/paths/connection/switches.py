@@ -1,7 +1,5 @@
 """Check that the nodes' OpenFlow, devices and tunnels carry the packets that the logical flows pass."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
 from functools import cache, partial

@@ -1,7 +1,5 @@
 """Trace a connection in OVN: to every endpoint of a Service, or the reply alone."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from msgspec.structs import replace

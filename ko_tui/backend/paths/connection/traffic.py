@@ -1,7 +1,5 @@
 """Add to a connection what the application's own attempts show, as an observed hop."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Pass packets from one node's kernel to another's. All functions raise PathEnds and UnreadError."""
 
-from __future__ import annotations
-
 from itertools import product
 
 from ko_tui.backend.access.cluster.tool_errors import require_success

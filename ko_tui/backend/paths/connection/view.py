@@ -1,7 +1,5 @@
 """Prepare the shown path of a connection for the renderers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import reduce
 from itertools import groupby

@@ -1,7 +1,5 @@
 """Follow a request from the client's socket to the server's, and its reply back."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

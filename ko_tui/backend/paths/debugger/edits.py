@@ -1,7 +1,5 @@
 """Find the edits of a request that may make its packet satisfy a match. A simulation must confirm them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import reduce
 from itertools import chain, islice, product

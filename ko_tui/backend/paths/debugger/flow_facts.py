@@ -1,10 +1,7 @@
 """What the loaded flows add to the stages of a trace: the members of sets, and the tables that use registers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache, partial
-from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
 
@@ -23,12 +20,10 @@ from ko_tui.ovn.simulate.clauses import judge
 from ko_tui.ovn.simulate.flow_columns import BODY_DECODER, ORIGIN_DECODER
 from ko_tui.ovn.simulate.rivals import Rival
 from ko_tui.ovn.versions import OvnVersion, nearest
-
-if TYPE_CHECKING:
-    from ko_tui.backend.paths.connection.rows import WholePath
-    from ko_tui.ovn.explain.model import ExplainedStage
-    from ko_tui.ovn.simulate.flow_index import FlowIndex, Step
-    from ko_tui.ovn.simulate.southbound import Southbound
+lazy from ko_tui.backend.paths.connection.rows import WholePath
+lazy from ko_tui.ovn.explain.model import ExplainedStage
+lazy from ko_tui.ovn.simulate.flow_index import FlowIndex, Step
+lazy from ko_tui.ovn.simulate.southbound import Southbound
 
 
 class FlowFacts(Struct, frozen=True):

@@ -1,7 +1,5 @@
 """Trace a second connection beside a first, and explain where the two diverge."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from math import inf

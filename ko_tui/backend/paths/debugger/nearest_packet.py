@@ -1,7 +1,5 @@
 """Find the packet that takes a rival flow, and differs least from the traced one."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

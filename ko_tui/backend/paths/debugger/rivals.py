@@ -1,7 +1,5 @@
 """The flow that won a traced stage, among the nearest flows that lost."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from msgspec import Struct

@@ -3,8 +3,6 @@
 The objects alone show what the ACLs should do. The northbound database is read only if the flows did something else.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from itertools import takewhile
@@ -36,6 +34,8 @@ from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.packet import IP_PROTOCOLS, Packet
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
+lazy from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
+lazy from ko_tui.backend.network.row_checks import check_rows_of, harmful
 
 _ACL_STAGE = regex(r"ls_(in|out)_acl(_after_lb)?(_eval)?")
 _MAX_ACL_PRIORITY = 32767
@@ -142,9 +142,6 @@ def _check(trace: TracedPacket, model: Model, passage: _Passage) -> Finding | No
     should_drop = bool(expected) and expected[0].drops
     if should_drop == passage.is_dropped and (should_drop or _is_applied(expected, passage)):
         return None
-    from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
-    from ko_tui.backend.network.row_checks import check_rows_of, harmful  # loads all writers
-
     path = replace(packet_path(trace, model), acls=passage.with_expected(expected))
     suspects = _suspects(model, passage, port_filter, expected)
     result = check_rows_of(model, suspects, lambda item: item.affects(path))

@@ -3,8 +3,6 @@
 ovn-trace takes every port as bound, so it also delivers to ports that no node hosts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import groupby
 

@@ -4,8 +4,6 @@ Sources: the Kubernetes API reference (NetworkPolicy, AdminNetworkPolicy), kube-
 ovn-northd(8) for the router tables of routes and policies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from enum import Enum, auto
 from functools import partial

@@ -3,8 +3,6 @@
 A router looks up its routes first. A policy can then replace the next hop (ovn-nb(5), Logical_Router_Policy).
 """
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.owners import flow_objects

@@ -1,7 +1,5 @@
 """The detailed diagnosis of a trace that a person reads: with its cause, further notes, and next steps."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace
@@ -27,6 +25,9 @@ from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.ovn.effects import UNCERTAIN, Basis, Effect, Part
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, tr
+lazy from ko_tui.backend.network.control_plane.invalid_rows import InvalidAddress
+lazy from ko_tui.backend.network.gateways.bfd import BfdDown
+lazy from ko_tui.backend.network.gateways.routes import DeadRoute
 
 TUNNEL_NOT_SHOWN = "gateway"  # the key of the note that the tunnel to a gateway node is missing in a trace
 _LISTINGS = frozenset({"acl", "own_hop", "policy", "private_subnet", "route"})  # the keys of next steps
@@ -140,10 +141,6 @@ def _unused_row_notes(
 
 def _problem_key(route: UnusedRoute) -> str:
     """Return the key of the problem that leaves a route unused. Most traces need none of these modules."""
-    from ko_tui.backend.network.control_plane.invalid_rows import InvalidAddress
-    from ko_tui.backend.network.gateways.bfd import BfdDown
-    from ko_tui.backend.network.gateways.routes import DeadRoute
-
     if not route.has_valid_hop:
         return InvalidAddress.key
     return BfdDown.key if route.why == "bfd" else DeadRoute.key

@@ -1,7 +1,5 @@
 """Rules about the sender and the receiver of a packet."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts.ports import known_bindings
@@ -18,6 +16,7 @@ from ko_tui.ovn.addresses import in_networks, networks_overlap
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.texts.i18n import tr
+lazy from ko_tui.backend.network.subnets.vpcs import OneWayPeering
 
 NEIGHBOUR_REQUESTS = (Protocol.ARP_REQUEST, Protocol.ND_NS)
 _DHCP_PORTS = ((68, 67), (546, 547))  # client and server, for IPv4 and IPv6
@@ -101,8 +100,6 @@ def _peerings(trace: TracedPacket, model: Model) -> set[tuple[str, str]]:
 def _one_way_peering(peerings: set[tuple[str, str]], model: Model) -> Finding | None:
     if any((remote, own) in peerings for own, remote in peerings):
         return None
-    from ko_tui.backend.network.subnets.vpcs import OneWayPeering  # most traces need no checks of objects
-
     own, remote = min(peerings)
     return path_finding(OneWayPeering(ObjectSettings.named(Vpc, own), remote), Effect.STOPS, model.namespace)
 

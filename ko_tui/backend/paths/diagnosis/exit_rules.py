@@ -1,7 +1,5 @@
 """Rules for packets that OVN hands to a node or a physical network."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
@@ -22,6 +20,7 @@ from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.texts.i18n import N_, join, tr
+lazy from ko_tui.backend.network.gateways.routes import LogicalRouter
 
 BEHIND_NODES = "behind_nodes"
 
@@ -31,8 +30,6 @@ def no_gateway_node(trace: TracedPacket, model: Model) -> Finding | None:
     router, port = _external_router_port(trace, model)
     if not port or f"cr-{port}" in known_bindings(model).ports:
         return None
-    from ko_tui.backend.network.gateways.routes import LogicalRouter
-
     return end_finding(trace, model, [LogicalRouter(router, "")], untranslated=(port, trace.packet.ip_src))
 
 

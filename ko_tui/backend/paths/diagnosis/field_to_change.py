@@ -1,9 +1,5 @@
 """Find the field, annotation or flag behind the row that loses a packet, or behind the absence of a row."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts.controller_flags import SET_FLAG
@@ -24,9 +20,8 @@ from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.network.origins import Origin
+lazy from ko_tui.backend.network.origins import Origin, origin_of
+lazy from ko_tui.backend.paths.diagnosis.intended_hops import peer_address
 
 FIELD = "field"  # the key of the finding, and of its next step
 _DROPPING_CAUSES = frozenset({"router_policy", "discard_route", "subnet_acl", "private_subnet"})
@@ -64,8 +59,6 @@ def _deciding_stage(trace: TracedPacket, reason: str, cause: str) -> ExplainedSt
 
 def origin_of_stage(trace: TracedPacket, model: Model, step: ExplainedStage) -> Origin | None:
     """Return the object and the fields behind the flow of a stage; None if it has no field. Raises KoError."""
-    from ko_tui.backend.network.origins import origin_of  # loads all writers
-
     cookie = step.stage.uuid
     row = flow_objects(model.cluster, [cookie]).get(cookie) if cookie else None
     pod = trace.source.pod_key if trace.source.kind in WORKLOAD_KINDS else ""
@@ -93,8 +86,6 @@ def _missing_route(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 def _new_route(trace: TracedPacket, model: Model, vpc: Vpc, address: str) -> Finding:
-    from ko_tui.backend.paths.diagnosis.intended_hops import peer_address
-
     owner = ObjectRef("Vpc", vpc.name)
     peers = {peering.remote_vpc for peering in vpc.spec.vpc_peerings}
     for subnet in model.objects(Subnet):

@@ -1,7 +1,5 @@
 """Rules about a packet that OVN delivers to the NAT gateway or egress gateway of a VPC."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import pod_endpoints
@@ -26,6 +24,7 @@ from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.packet import host_of
 from ko_tui.texts.i18n import join, plural, tr
+lazy from ko_tui.backend.network.gateways.nat import nat_subjects
 
 VPC_INTERFACE = "eth0"  # of a VpcNatGateway's pod; the external network is attached as a second one
 
@@ -41,8 +40,6 @@ def nat_problem(trace: TracedPacket, model: Model) -> Finding | None:
     ):
         return None
     # Most traces never need these checks.
-    from ko_tui.backend.network.gateways.nat import nat_subjects
-
     is_dnat = loss.key == "gateway_no_dnat"
     missing = find_dnat_object(model.cluster, gateway.flow) if is_dnat else find_source_object(model, gateway)
     if missing is None:

@@ -1,7 +1,5 @@
 """Rules for packets that OVN delivers to the pod of a VM."""
 
-from __future__ import annotations
-
 from ko_tui.backend.model.facts.ports import known_receiver, nic_of_port
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model

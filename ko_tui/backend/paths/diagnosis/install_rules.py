@@ -1,7 +1,5 @@
 """Rules for clusters where Kube-OVN leaves Services, NetworkPolicies or the first NIC to another component."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.model.facts.ports import known_receiver

@@ -3,8 +3,6 @@
 All functions raise KoError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

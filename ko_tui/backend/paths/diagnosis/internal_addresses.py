@@ -1,7 +1,5 @@
 """Rules for packets that leave to a physical network although their destination exists only in the cluster."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.stack import Stack

@@ -1,7 +1,5 @@
 """Rules for packets whose interface the routes of a pod or node select."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from ipaddress import ip_address
 
@@ -24,14 +22,13 @@ from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
+lazy from ko_tui.backend.network.nodes.kernel import NodeKernel, physical_networks
 
 
 def node_route_problem(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem of the route by which a node sends to an underlay subnet."""
     if trace.source.kind != "node" or not trace.is_direct_request or not _is_routed_by_kernel(trace):
         return None
-    from ko_tui.backend.network.nodes.kernel import NodeKernel, physical_networks
-
     if not any(in_networks(trace.packet.ip_dst, network) for network in physical_networks(model)):
         return None
     return end_finding(trace, model, [NodeKernel(trace.source.node, trace.source.node)])

@@ -1,7 +1,5 @@
 """Describe which rule of a Subnet or Vpc stops a packet (kube-ovn pkg/apis/kubeovn/v1)."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.network.policies.peers import Peer

@@ -1,7 +1,5 @@
 """The hops for actions that can lose a packet although the logical flows pass it."""
 
-from __future__ import annotations
-
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.hops import Hop

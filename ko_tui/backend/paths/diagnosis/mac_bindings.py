@@ -1,7 +1,5 @@
 """Compare the MAC address that a router has learned with that of the router which has the address now."""
 
-from __future__ import annotations
-
 from ko_tui.backend.model.facts.nat import translations
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding

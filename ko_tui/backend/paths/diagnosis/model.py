@@ -1,7 +1,5 @@
 """The diagnosis of a trace: its findings, the cause in Kubernetes terms, and what to do next."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from msgspec import Struct

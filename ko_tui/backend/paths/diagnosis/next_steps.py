@@ -1,7 +1,5 @@
 """What to check next, by where the flows end. The texts are ``next.KEY`` in texts/explain.toml."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Rules about the nodes on a packet's path. They apply only to a packet that the flows do not drop."""
 
-from __future__ import annotations
-
 from itertools import groupby
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -24,6 +22,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.trace_model import recirculations
 from ko_tui.texts.i18n import tr
+lazy from ko_tui.backend.network.subnets.vlan_advice import vlan_advice
 
 # The limits of the userspace datapath before Open vSwitch 3.3, and since then (lib/dpif-netdev.c).
 MAX_RECIRCULATIONS = (6, 8)
@@ -48,8 +47,6 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
         str(port.tag),
     )
     if is_retagged and (vlan := _vlan_id(source, model)) != str(port.tag):
-        from ko_tui.backend.network.subnets.vlan_advice import vlan_advice  # loads the comparisons
-
         return verdict_finding(
             "other_vlan",
             Effect.STOPS,

@@ -6,8 +6,6 @@ packet and the model. It returns None, a finding for the headline, or a list of 
 tests/unit/diagnosis/test_places.py shows how to test one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import chain

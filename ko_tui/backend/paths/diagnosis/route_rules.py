@@ -1,7 +1,5 @@
 """Rules about routing in OVN's routers."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
@@ -37,6 +35,10 @@ from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.row_names import gateway_group
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import join, tr
+lazy from ko_tui.backend.network.gateways.learned_routes import competing_routes
+lazy from ko_tui.backend.network.gateways.routes import LogicalRouter
+lazy from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
+lazy from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner
 
 
 def unequal_next_hops(trace: TracedPacket, model: Model) -> Finding | None:
@@ -89,8 +91,6 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     loss = _unowned_hop(hop, port)
     if hop == trace.last_hop:  # otherwise it is the destination itself
-        from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner
-
         loss = read_or(loss, with_intended_owner, model, loss, trace.last_stage.datapath, hop)
         may_exist = not loss.cause and _has_pods(model, port)
     else:
@@ -125,8 +125,6 @@ def next_hop_is_gone(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if known_bindings(model).owners(f"{end.datapath}-{route.datapath}", trace.last_hop):
         return None
-    from ko_tui.backend.paths.diagnosis.intended_hops import with_intended_owner
-
     port = f"{route.datapath}-{end.datapath}"
     loss = _unowned_hop(trace.last_hop, port)
     return read_or(loss, with_intended_owner, model, loss, route.datapath, trace.last_hop)
@@ -155,8 +153,6 @@ def subnet_gateway_problem(trace: TracedPacket, model: Model) -> Finding | None:
     is_leaving = leaves_ovn(trace, model) and read_if_available(False, is_up_to_nat_outgoing, trace, model)
     if not is_leaving and (not router or rerouting_policy(trace, router)):
         return None
-    from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
-
     return end_finding(trace, model, [SubnetGateway.named(Subnet, trace.source.switch)])
 
 
@@ -172,8 +168,6 @@ def router_problem(trace: TracedPacket, model: Model) -> Finding | None:
         router = trace.last_route.datapath
     if not router:
         return None
-    from ko_tui.backend.network.gateways.routes import LogicalRouter
-
     subjects = [LogicalRouter(router, "")]
     if policy := rerouting_policy(trace, router):
         return end_finding(trace, model, subjects, reroute=(policy.priority, policy.match))
@@ -186,9 +180,6 @@ def learned_route(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a route from another zone that takes a packet for a local subnet, or that a node may use for it."""
     if trace.flows.effect is Effect.STOPS or not known_bindings(model).has_other_zone:
         return None
-    from ko_tui.backend.network.gateways.learned_routes import competing_routes
-    from ko_tui.backend.network.gateways.routes import LogicalRouter
-
     for step in trace.flows.stages:
         prefix = ROUTE_PREFIX.search(step.stage.match)
         if (

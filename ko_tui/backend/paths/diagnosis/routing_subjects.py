@@ -3,8 +3,6 @@
 The northbound database is read only if the packet's way gives a reason to suspect one of these objects.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 
@@ -27,6 +25,9 @@ from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedP
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.row_names import gateway_group
 from ko_tui.texts.i18n import join, tr
+lazy from ko_tui.backend.network.row_checks import check_rows_of, harmful
+lazy from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, route_match
+lazy from ko_tui.backend.network.writers.vpcs import own_routes
 
 _EXPLAINED = frozenset(
     {"acl", NoEndpoints.key, UnknownTargetPort.key, "ended", "not_served", "other_vpc", "to_itself"}
@@ -43,8 +44,6 @@ def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -
     suspects = list(_suspects(trace, model, routing))
     if not suspects:
         return None
-    from ko_tui.backend.network.row_checks import check_rows_of, harmful  # loads all writers
-
     routing = replace(routing, needs_other_network=_needs_other_network(trace, model))
     path = replace(packet_path(trace, model), routing=routing)
     result = check_rows_of(model, suspects, lambda problem: problem.affects(path))
@@ -122,9 +121,6 @@ def _gateways(trace: TracedPacket, model: Model, routing: Routing) -> Iterator[O
 
 def _ignored_vpcs(model: Model, routing: Routing) -> Iterator[ObjectRef]:
     """Yield the Vpcs whose spec has a route or policy that matches the packet, and outranks the one that it took."""
-    from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, route_match
-    from ko_tui.backend.network.writers.vpcs import own_routes  # loads most writers
-
     for vpc in (vpc for vpc in read_if_available((), model.objects, Vpc) if vpc.name in routing.routers):
         rules = [(POLICY, policy.priority, policy.match) for policy in vpc.spec.policy_routes]
         rules += [(ROUTE, *route_match(route.prefix, route.policy)) for route in own_routes(vpc)]

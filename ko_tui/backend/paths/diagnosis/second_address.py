@@ -1,7 +1,5 @@
 """A pod can add an address to its own interface, as keepalived does. OVN floods ARP and ND for it, so it works."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.port_bindings import port_bindings

@@ -1,7 +1,5 @@
 """Rules about Services and load balancers."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

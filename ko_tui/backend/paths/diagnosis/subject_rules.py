@@ -1,7 +1,5 @@
 """Apply the problems of the subjects on its path to a packet."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The input of the rules: a packet, its two endpoints, and what the logical flows did with it."""
 
-from __future__ import annotations
-
 from functools import cached_property
 
 from msgspec import Struct

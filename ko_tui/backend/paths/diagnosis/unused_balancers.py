@@ -1,7 +1,5 @@
 """Look up the load balancer of a Service that the flows did not use, or that had no backend for the packet."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.model import Model
@@ -12,6 +10,8 @@ from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.packet import with_port
 from ko_tui.texts.i18n import abbreviate, tr
+lazy from ko_tui.backend.network.services.balancers import balancers_with, unmapped_backends
+lazy from ko_tui.backend.network.subnets.rows.keys import switches_with
 
 _MAX_NAMED = 3  # backends in one sentence
 
@@ -24,9 +24,6 @@ def balancer_cause(trace: TracedPacket, model: Model, decision: Diagnosis) -> Fi
     if not trace.is_service_request or model.flags.enable_lb is False:
         return None
     # These load most writers.
-    from ko_tui.backend.network.services.balancers import balancers_with, unmapped_backends
-    from ko_tui.backend.network.subnets.rows.keys import switches_with
-
     vip = with_port(trace.packet.ip_dst, trace.packet.dst_port)
     written = balancers_with(model, vip, str(trace.packet.protocol))
     own = next((item for item in written if trace.source.switch in switches_with(model, item.uuid)), None)

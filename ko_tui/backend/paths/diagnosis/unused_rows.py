@@ -3,8 +3,6 @@
 All functions raise KoError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
@@ -28,6 +26,8 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
+lazy from ko_tui.backend.network.invalid_matches import InvalidMatch, NameStartsWithDigit
+lazy from ko_tui.backend.network.row_checks import check_rows_of
 
 WOULD_REROUTE = "would_reroute"  # the fact that an invalid policy is meant to give this packet its next hop
 _POLICY = "Logical_Router_Policy"
@@ -135,9 +135,6 @@ def _address_sets(model: Model) -> Mapping[str, str]:
 
 
 def _findings(model: Model, table: str, uuid: str) -> Iterator[Finding]:
-    from ko_tui.backend.network.invalid_matches import InvalidMatch, NameStartsWithDigit
-    from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
-
     result = check_rows_of(model, [ObjectRef(table, "", uuid)], lambda item: isinstance(item, InvalidMatch))
     for problem in result.problems:
         if isinstance(problem, InvalidMatch):

@@ -1,7 +1,5 @@
 """Give the logical flows of a packet the texts of a diagnosis, for the renderers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

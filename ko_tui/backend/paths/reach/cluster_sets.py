@@ -1,7 +1,5 @@
 """The connections of a cluster as sets. Importing this module loads the engine, which a single trace does not need."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Diagnose one connection for all that end in the same way between endpoints that are alike."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator
 from typing import NamedTuple

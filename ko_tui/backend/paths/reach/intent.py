@@ -1,7 +1,5 @@
 """Find the VPCs that are not meant to reach a destination."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ko_tui.backend.access.cluster.connection import Cluster

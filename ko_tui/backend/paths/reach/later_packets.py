@@ -1,7 +1,5 @@
 """Name the rules whose effect does not show in the first packet of a connection and its reply."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ko_tui.backend.model.finding import Finding, Severity

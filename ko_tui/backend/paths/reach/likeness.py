@@ -4,8 +4,6 @@ A diagnosis reads the path of a packet, and some facts about its two ends. This 
 reads another one, add it here: ``test_grouping_the_sources_changes_no_answer`` fails for the rule's example until then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Hashable, Sequence
 from functools import cache, partial
 from typing import NamedTuple

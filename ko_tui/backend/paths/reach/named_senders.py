@@ -1,7 +1,5 @@
 """Find the senders that some ACLs name, by their ports and addresses."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import suppress

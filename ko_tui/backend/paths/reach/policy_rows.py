@@ -1,7 +1,5 @@
 """Mark the results whose connections meet a policy that OVN does not enforce as specified."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cache

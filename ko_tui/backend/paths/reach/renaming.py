@@ -1,7 +1,5 @@
 """Carry the summary of a traced connection over to other ends that the flows treat alike."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Any
 

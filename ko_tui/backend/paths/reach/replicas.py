@@ -1,7 +1,5 @@
 """Share a working trace between the pods that neither a flow nor a problem distinguishes."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

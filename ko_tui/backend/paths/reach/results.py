@@ -1,7 +1,5 @@
 """Give each source the summary of the traced connections that stand for its own."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import reduce
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Number the endpoints that can send, so that a set of them is a bit mask."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, by_address, has_own_port

@@ -1,7 +1,5 @@
 """Find how the connections of all sources to a destination end, in one pass, and diagnose each ending once."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from functools import cache, partial
 

@@ -3,8 +3,6 @@
 If a packet arrives, its reply is traced too. For a Service every backend is tried, since any of them can be chosen.
 """
 
-from __future__ import annotations
-
 from functools import cached_property, partial
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Trace the ARP request or neighbour solicitation that comes before a packet."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Find the packet that decides whether a connection works. It is not always the first one that was traced."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Choose the protocol and the port that a request leaves open. All commands and screens share these defaults."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

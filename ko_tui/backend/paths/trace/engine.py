@@ -1,7 +1,5 @@
 """Choose the engine of a trace: ovn-trace where it is cheap for the cluster, else the simulator."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Where a packet from outside of the cluster enters OVN: from a physical network, a gateway pod or a node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
 
@@ -66,6 +64,7 @@ from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.ovsdb.rows import Row, many, referenced_rows
 from ko_tui.ovn.packet import PORT_PROTOCOLS, split_port, with_port
 from ko_tui.texts.i18n import plural, tr
+lazy from ko_tui.backend.model.facts.stack import Stack
 
 CLIENT_MAC = "0a:00:00:00:00:01"  # for a sender on a physical network, which OVN has no port for
 
@@ -442,8 +441,6 @@ class _EntranceSearch:
         """Return whether a node without an endpoint still forwards a NodePort, as kube-proxy's IPVS mode does."""
         if not node or any(endpoint.node == node for endpoint in endpoints):
             return False
-        from ko_tui.backend.model.facts.stack import Stack  # loads many parsers
-
         stack = Stack(current_model(self.cluster), node, "", self.family)
         try:
             servers = stack.virtual_servers()

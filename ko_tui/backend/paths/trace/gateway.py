@@ -1,7 +1,5 @@
 """Follow a packet that OVN has delivered to the NAT gateway or egress gateway of a VPC."""
 
-from __future__ import annotations
-
 import ipaddress
 
 from msgspec.structs import replace

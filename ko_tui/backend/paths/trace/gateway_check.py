@@ -4,8 +4,6 @@ It pings an IPv6 gateway. For IPv4, Kube-OVN 1.14.0 and earlier ping a logical g
 ARP request (pkg/daemon/ovs_linux.go). So the error decides whether a lost ping counts.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port, nics_of_pod

@@ -3,8 +3,6 @@
 It has the external address, translates that to the ClusterIP, and masquerades (Kube-OVN, lb-svc.sh).
 """
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.model.facts.iptables import only_tables, read_iptables

@@ -3,8 +3,6 @@
 A snapshot can be traced only this way. On a live cluster it spares the pod of the database leader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

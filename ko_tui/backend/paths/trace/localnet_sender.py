@@ -1,7 +1,5 @@
 """The sender of a trace that starts at ``localnet/SUBNET``: a host on the physical network."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """The plan of a packet, and its leg through OVN."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import cached_property
 from ipaddress import ip_address

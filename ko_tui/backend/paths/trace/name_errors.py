@@ -1,7 +1,5 @@
 """Report a wrong source and a wrong destination in one error."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

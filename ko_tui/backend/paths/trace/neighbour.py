@@ -4,8 +4,6 @@ ovn-trace ends such a packet at the request. ovn-controller keeps it and sends i
 simulator traces it once more with an assumed MAC binding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

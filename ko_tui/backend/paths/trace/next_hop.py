@@ -5,8 +5,6 @@ neighbour in the same subnet, by its port on *that* switch; the gateway of an un
 subnet's router port (kube-ovn dist/images/kubectl-ko).
 """
 
-from __future__ import annotations
-
 import ipaddress
 
 from msgspec import Struct
@@ -49,6 +47,9 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
+lazy from ko_tui.backend.model.facts.stack import Stack
+lazy from ko_tui.backend.network.difference import Difference
+lazy from ko_tui.backend.network.row_checks import check_rows_of
 
 _MAC = regex(r"(?:[0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}")
 
@@ -252,8 +253,6 @@ def _is_resolved(cluster: Cluster, source: Endpoint, address: str) -> bool | Non
     """Return whether a pod got a reply to ARP or ND; None if it has no such entry. Raises UnreadError."""
     if not cluster.live:
         return None
-    from ko_tui.backend.model.facts.stack import Stack  # loads many parsers
-
     model = current_model(cluster)
     stack = Stack(model, source.node, pod_netns(model, source), ipaddress.ip_address(address).version)
     entries = [stack.neighbour(address, link.name) for link in stack.links()]
@@ -348,8 +347,6 @@ def _default_gateways(_cluster: Cluster) -> dict[tuple[str, str], str]:
 
 
 def _default_gateway(model: Model, pod: Endpoint, family: int) -> str:
-    from ko_tui.backend.model.facts.stack import Stack  # loads many parsers
-
     route = Stack(model, pod.node, pod_netns(model, pod), family).route_now(EXAMPLE_ADDRESS[family])
     return route.hop if in_networks(route.hop, pod.cidr) else ""
 
@@ -377,8 +374,6 @@ def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: s
 
 def _check_router_port(cluster: Cluster, subnet: str, router_port: str) -> None:
     """Raise WrongGatewayError if a router port has other addresses than its Subnet."""
-    from ko_tui.backend.network.difference import Difference
-    from ko_tui.backend.network.row_checks import check_rows_of  # loads all writers
 
     def is_wrong(item: object) -> bool:
         return isinstance(item, Difference) and (item.row, item.column) == (router_port, "networks")

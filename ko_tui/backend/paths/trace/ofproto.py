@@ -5,8 +5,6 @@ run on the other node with the tunnel's header. It also stops where a hash choos
 run again with the choice of the logical trace.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec.structs import replace

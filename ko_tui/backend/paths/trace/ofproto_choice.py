@@ -1,7 +1,5 @@
 """Repeat the logical trace's choice of a backend or a next hop, where the switch would choose by a hash."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ Both come from the same rows, since an OpenFlow cookie is the start of a Logical
 harmless: ovn-trace keeps the conntrack state after a commit, whereas the switch clears it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Hashable, Mapping, Sequence
 
 from msgspec.structs import replace

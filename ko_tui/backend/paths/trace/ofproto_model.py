@@ -1,20 +1,16 @@
 """The trace of a packet through the OpenFlow tables of the nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from msgspec import Struct, field
 
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.model.finding import Finding
 from ko_tui.ovn.versions import OvnVersion
-
-if TYPE_CHECKING:
-    from ko_tui.backend.model.facts.switch_ports import SwitchPort
-    from ko_tui.ovn.output.ofproto_trace import OfRule
-    from ko_tui.ovn.output.sent_packets import SentPacket
+lazy from ko_tui.backend.model.facts.switch_ports import SwitchPort
+lazy from ko_tui.ovn.output.ofproto_trace import OfRule
+lazy from ko_tui.ovn.output.sent_packets import SentPacket
 
 NODE_DIFFERS = "node_differs"  # the key of the verdict that a node does not follow the logical flows
 
@@ -56,7 +52,7 @@ class TableLookup(Struct, frozen=True):
         "uuid": "cookie",
     }
 
-    rule: OfRule
+    rule: "OfRule"
     bridge: str
     block_index: int = field(name="pass")  # into OfTrace.blocks; each recirculation starts a new block
     stage: str = ""  # the logical stage, or the table's own purpose, such as phy_to_log
@@ -98,8 +94,8 @@ class NodePass(Struct, frozen=True):
     slow_path: Sequence[str] = ()
     no_neighbour: str = ""  # the tunnel's next hop, if it did not reply to ARP
     assumed: bool = False  # it continues with the logical trace's choice of a bucket, not with the switch's
-    outputs: Sequence[SwitchPort] = ()  # of br-int
-    sent: SentPacket | None = None  # the last copy that leaves; the one in a tunnel, if there is one
+    outputs: "Sequence[SwitchPort]" = ()  # of br-int
+    sent: "SentPacket | None" = None  # the last copy that leaves; the one in a tunnel, if there is one
 
 
 class DatapathTrace(Struct, frozen=True):

@@ -1,7 +1,5 @@
 """Turn the output of one ofproto/trace into lookups with names, and describe how it ends."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import cast
 

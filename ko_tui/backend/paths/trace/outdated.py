@@ -1,7 +1,5 @@
 """Check that both traces are still current, before a node is blamed for OpenFlow that differs."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Run ovn-trace(8) in the pod of a southbound follower, and check its output."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Resolve a request to the packet to trace, with a reason for the value of each field."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
@@ -71,6 +69,7 @@ from ko_tui.ovn.packet import (
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import N_, tr
+lazy from ko_tui.backend.paths.trace.entrance import find_entrance
 
 NEW_CONNECTION = ("new",) * 4  # every pass through conntrack finds a new connection, as kubectl ko assumes
 UNKNOWN_MAC = "00:00:00:00:00:00"  # for a receiver whose MAC address cannot be found
@@ -246,8 +245,6 @@ class _Planner:
     def _enter_from_outside(self) -> None:
         """Begin where packets from an address outside of the cluster enter OVN."""
         request = self.request
-        from ko_tui.backend.paths.trace.entrance import find_entrance  # only packets from outside need it
-
         entrance = find_entrance(self.cluster, request, self.source, self.destination)
         self.source = entrance.source
         self.dialled = entrance.dialled

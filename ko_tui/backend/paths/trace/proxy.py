@@ -1,7 +1,5 @@
 """Trace a connection to a Service on to its endpoints where a proxy, not OVN, translates its address."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """Simulate legs without explaining their stages, so that thousands of connections take seconds."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

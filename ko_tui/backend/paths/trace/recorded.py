@@ -1,7 +1,5 @@
 """Find a connection among those that a snapshot has recorded."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 

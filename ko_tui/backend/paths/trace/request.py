@@ -5,8 +5,6 @@ Examples: ``default/client 10.96.0.10 udp 53``, ``default/client 10.16.0.9 00:00
 name: ``default/client svc/web tcp 80 ttl=1 tcp-flags=syn,ack``.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal, get_args

@@ -1,7 +1,5 @@
 """Run a plan: trace the packet that decides the connection, and diagnose it in detail."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Decide what it means that the southbound database lacks the port of a sender."""
 
-from __future__ import annotations
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.checks import check_subjects

@@ -1,7 +1,5 @@
 """The use of a cluster's simulator by a trace: one thread at a time, with a note on its copy."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

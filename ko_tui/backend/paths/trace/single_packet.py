@@ -1,7 +1,5 @@
 """Trace one packet with the engine of its request: ovn-trace or the simulator."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster

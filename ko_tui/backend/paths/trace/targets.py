@@ -1,7 +1,5 @@
 """The destinations that every pod has: its gateway, DNS, the API server and the outside."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Merge the many transactions in which kube-ovn-controller writes one change of an object."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """The rows of a history, with the objects and addresses that name what changed."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property

@@ -1,7 +1,5 @@
 """What changed in the history of the northbound database, for each Kubernetes object."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Read the columns of any northbound row as facts, for the changes that no specific fact describes."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator
 
 from msgspec import Struct

@@ -3,8 +3,6 @@
 A row that is deleted and written again with the same content has the same facts, so it is not a change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 

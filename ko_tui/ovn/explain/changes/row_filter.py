@@ -1,7 +1,5 @@
 """Select the rows of a history that may concern some objects. In a busy hour, almost all concern other pods."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 
 from ko_tui.ovn.explain.changes.history_rows import HistoryRows

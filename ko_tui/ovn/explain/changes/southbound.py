@@ -1,7 +1,5 @@
 """What changed in the history of the southbound database: bindings, chassis and learned MAC addresses."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby

@@ -1,7 +1,5 @@
 """Look up a message in ``data/logs.toml``."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import cache, lru_cache

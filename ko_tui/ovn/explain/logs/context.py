@@ -1,7 +1,5 @@
 """Read the lines of a log in their context: which errors are over, and which belong to one failure."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ That is often not the last line: the start scripts clean up when they exit, and 
 Source: kube-ovn 1.14 to 1.16, dist/images/start-*.sh and pkg/util/klog.go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import takewhile
 from typing import Literal

@@ -3,8 +3,6 @@
 ``data/logs.toml`` has the known messages, and ``texts/logs.toml`` has their meanings.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from functools import cache

@@ -1,7 +1,5 @@
 """Read the lines of a pasted log that are not log messages: errors of tools, Go stacks, and rollout progress."""
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Iterator
 

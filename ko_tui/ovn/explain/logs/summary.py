@@ -1,7 +1,5 @@
 """Explain a whole log: its messages by weight, and what follows from their order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec.structs import replace

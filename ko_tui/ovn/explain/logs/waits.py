@@ -4,8 +4,6 @@ Source: Kube-OVN, dist/images/start-cniserver.sh, pkg/daemon and pkg/ovs/ovn.go;
 Open vSwitch, lib/reconnect.c.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from ko_tui.util.regex import regex

@@ -1,7 +1,5 @@
 """Describe the actions of the Open vSwitch datapath, as ``dpctl/dump-flows`` and ``ofproto/trace`` print them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

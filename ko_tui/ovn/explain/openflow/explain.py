@@ -1,7 +1,5 @@
 """Explain OpenFlow flows: the purpose of their tables, their matches and their actions."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 

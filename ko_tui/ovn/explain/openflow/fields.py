@@ -4,8 +4,6 @@ ovn-controller writes a register through the widest one that overlaps it: ``reg8
 the result are those of logical flows. A field that OVN has no name for keeps the name in Open vSwitch.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import lru_cache

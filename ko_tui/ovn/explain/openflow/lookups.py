@@ -1,7 +1,5 @@
 """Explain the table lookups of an ``ofproto/trace``, with the registers that each sets."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import ClassVar
 

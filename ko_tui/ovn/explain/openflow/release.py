@@ -1,7 +1,5 @@
 """Infer the OVN release from OpenFlow flows of the integration bridge: each release numbers its tables differently."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 Tests and assignments have the words of logical flows. An unknown action is shown as it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ko_tui.ovn.explain.actions import describe_assignment

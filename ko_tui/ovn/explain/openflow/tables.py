@@ -1,7 +1,5 @@
 """What the OpenFlow tables of the integration bridge are for, in each OVN release (``data/oftables.toml``)."""
 
-from __future__ import annotations
-
 from functools import cache
 
 from msgspec import Struct

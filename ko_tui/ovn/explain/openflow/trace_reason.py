@@ -1,7 +1,5 @@
 """Why an ``ofproto/trace`` ends in a drop or at ovn-controller, in the words of a logical trace."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct

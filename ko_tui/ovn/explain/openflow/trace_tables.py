@@ -1,7 +1,5 @@
 """Name the tables of an ``ofproto/trace``: by the releases that fit all its lookups, and only where these agree."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import cache, lru_cache
 

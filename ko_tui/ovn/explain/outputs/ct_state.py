@@ -1,7 +1,5 @@
 """Explain tracked connections, and a single value of ``ct_state``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from ko_tui.ovn.explain.catalogue import meaning_of

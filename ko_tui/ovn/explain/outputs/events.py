@@ -1,7 +1,5 @@
 """Explain pasted logs with the packets that ACLs logged."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 from msgspec.structs import replace

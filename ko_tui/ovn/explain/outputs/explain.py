@@ -1,7 +1,5 @@
 """Explain a log, Kubernetes events or a ``ct_state``: a summary, what looks wrong, then each row."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from textwrap import dedent
 

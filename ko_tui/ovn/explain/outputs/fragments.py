@@ -1,7 +1,5 @@
 """Explain an output line by line, where it has no parser or its parser does not cover those lines."""
 
-from __future__ import annotations
-
 from ko_tui.ovn.explain.clues import sentences, text_clues
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.texts.i18n import tr

@@ -1,7 +1,5 @@
 """Explain Kubernetes events. An event that has a cause comes before those that only show its effect."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 

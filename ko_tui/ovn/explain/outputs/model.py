@@ -1,7 +1,5 @@
 """The output of a tool, and its explanation."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from msgspec import Struct, field

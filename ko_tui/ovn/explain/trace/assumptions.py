@@ -3,8 +3,6 @@
 An assumption is a key of ``texts/ovn/assumptions.toml``.
 """
 
-from __future__ import annotations
-
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.dataflow import names_read
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket

@@ -4,8 +4,6 @@ ovn-trace shows branches only by indentation. A deeper block is a copy of the pa
 below a multicast block.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec import Struct, field

@@ -4,8 +4,6 @@ Two flows decide alike if they have the same priority and actions; those of ACLs
 only continues to the next table decides nothing. Nor does bookkeeping, if the packets are on different datapaths.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from functools import cached_property
 from itertools import groupby, zip_longest

@@ -3,8 +3,6 @@
 ovn-trace prints it only for ``ct_next``. Otherwise it follows from ``--ct`` and the matches up to the next lookup.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice

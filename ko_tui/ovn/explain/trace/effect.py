@@ -3,8 +3,6 @@
 The first rule of ``_RULES`` that fits decides. The priorities of northd's own ACL flows are those of ovn-northd(8).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 from msgspec import Struct

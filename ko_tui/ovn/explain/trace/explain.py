@@ -1,7 +1,5 @@
 """Explain a whole trace: each stage, the packet after it, the path and the verdict."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import islice
 

@@ -4,8 +4,6 @@ OVN has ``ct_lb_mark_local`` for this. With prefer-local, Kube-OVN's patched ovn
 ``is_chassis_resident`` for each backend. ovn-trace treats every backend as local.
 """
 
-from __future__ import annotations
-
 from ko_tui.ovn.output.trace_model import Stage, Trace
 from ko_tui.util.regex import regex
 

@@ -3,8 +3,6 @@
 Every other action is evaluated, or cannot lose the packet. ``tests/unit/ovn/test_lossy_actions.py`` lists each of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from msgspec import Struct

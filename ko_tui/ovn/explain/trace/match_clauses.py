@@ -1,7 +1,5 @@
 """The clauses of the match of a traced stage, each with the value that the packet has there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Literal, NamedTuple
 

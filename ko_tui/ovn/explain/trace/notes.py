@@ -1,7 +1,5 @@
 """Warnings about a whole trace. A note whose key callers need is a text ``note.KEY`` of the catalog."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """A trace as one rail from the sender to the receiver: which rows it has, and where to look first."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from functools import cached_property
 from itertools import chain, groupby

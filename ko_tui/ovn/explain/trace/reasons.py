@@ -1,7 +1,5 @@
 """Why a branch of a trace ended, with the addresses and the policy that it was about."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from ko_tui.ovn.explain.catalogue import section_text

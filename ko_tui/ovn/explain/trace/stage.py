@@ -1,7 +1,5 @@
 """Explain one stage of a trace, and apply its actions to the running packet."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec import Struct, field

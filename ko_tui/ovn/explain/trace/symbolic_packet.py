@@ -4,8 +4,6 @@ Constants, copies, exchanges, the TTL, NAT and load balancing are followed. A va
 node stays ``UNKNOWN`` until a later match of the same branch reveals it.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from functools import cache

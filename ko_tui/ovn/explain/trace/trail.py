@@ -1,7 +1,5 @@
 """The ports, switches and routers that a packet passes, with notes on what each did to it."""
 
-from __future__ import annotations
-
 from msgspec import Struct, field
 
 from ko_tui.ovn.explain.model import Waypoint

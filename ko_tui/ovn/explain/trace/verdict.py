@@ -1,7 +1,5 @@
 """The verdict of a trace: its main outcome, the packet at that point, and the sentences that report it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from ko_tui.ovn.explain.catalogue import section_text

@@ -1,7 +1,5 @@
 """What a traced stage writes to registers and headers, and which stage reads that next."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

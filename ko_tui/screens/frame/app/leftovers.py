@@ -1,7 +1,5 @@
 """Notifications about operations that were killed before they could clean up."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from textual.app import App

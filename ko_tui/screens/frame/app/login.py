@@ -1,7 +1,5 @@
 """Suspend the UI while a credential plugin uses the terminal."""
 
-from __future__ import annotations
-
 import signal
 import threading
 from collections.abc import Callable

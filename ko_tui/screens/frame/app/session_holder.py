@@ -1,16 +1,11 @@
 """The app's session with the cluster, and the background tasks that use it."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from ko_tui.screens.frame.tasks import BackgroundTask, cancel_in_background
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.connection import Cluster
 
 STOP_SECONDS = 4.0  # for running tasks to clean up in the cluster
 

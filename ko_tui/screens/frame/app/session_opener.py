@@ -1,7 +1,5 @@
 """Opening the app's session. Importing this module loads the backend."""
 
-from __future__ import annotations
-
 import argparse
 
 from msgspec.structs import replace

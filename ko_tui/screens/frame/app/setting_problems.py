@@ -1,7 +1,5 @@
 """Find the names in the settings that the screens do not have: keys, columns and themes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from textual.theme import BUILTIN_THEMES
@@ -11,6 +9,7 @@ from ko_tui.screens.frame.app.themes import THEMES
 from ko_tui.texts.i18n import tr
 from ko_tui.util.suggestions import correction
 from ko_tui.widgets.keymap import keymap_problems
+lazy from ko_tui.screens.pods.columns import default_columns, optional_columns
 
 
 def setting_problems(settings: Settings) -> Iterator[str]:
@@ -20,8 +19,6 @@ def setting_problems(settings: Settings) -> Iterator[str]:
         hint = correction(settings.theme, themes, tr("Use auto, ko-night, ko-day or ansi."))
         yield tr("Unknown theme: {theme}. {hint}", theme=settings.theme, hint=hint)
     if settings.column_titles:
-        from ko_tui.screens.pods.columns import default_columns, optional_columns  # not for the first paint
-
         known = [column.title for column in (*default_columns({}), *optional_columns())]
         if unknown := [title for title in settings.column_titles if title not in known]:
             yield tr(

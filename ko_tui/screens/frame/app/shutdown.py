@@ -1,7 +1,5 @@
 """Exiting without the quit key: on a signal, a closed terminal or a lost SSH connection."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import select

@@ -1,42 +1,38 @@
 """The part of the app that screens use. They cannot import the app, which imports them."""
 
-from __future__ import annotations
+from typing import Protocol
+lazy from collections.abc import Callable
+lazy from pathlib import Path
 
-from typing import TYPE_CHECKING, Protocol
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-    from pathlib import Path
-
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.config import Settings
-    from ko_tui.screens.frame.app.session_holder import SessionHolder
-    from ko_tui.screens.frame.app.timing import Timing
-    from ko_tui.terminal.key_order import KeyOrder
-    from ko_tui.widgets.input_history import InputHistory
-    from ko_tui.widgets.keymap import ShortcutKeys
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.config import Settings
+lazy from ko_tui.screens.frame.app.session_holder import SessionHolder
+lazy from ko_tui.screens.frame.app.timing import Timing
+lazy from ko_tui.terminal.key_order import KeyOrder
+lazy from ko_tui.widgets.input_history import InputHistory
+lazy from ko_tui.widgets.keymap import ShortcutKeys
 
 
 class AppState(Protocol):
     """State that all screens share. ``KoTuiApp`` implements and documents it."""
 
-    settings: Settings
-    timing: Timing
+    settings: "Settings"
+    timing: "Timing"
     dashboard: bool
     skips_form: bool
-    session_holder: SessionHolder
-    key_order: KeyOrder
-    keys: ShortcutKeys
+    session_holder: "SessionHolder"
+    key_order: "KeyOrder"
+    keys: "ShortcutKeys"
     last_key_at: float
     status_mark: str
-    reopen: Callable[[str], Callable[[], Cluster]] | None
+    reopen: "Callable[[str], Callable[[], Cluster]] | None"
     completion_names: dict[str, list[str]]
     requested_names: set[str]
-    command_history: InputHistory
-    trace_history: InputHistory
+    command_history: "InputHistory"
+    trace_history: "InputHistory"
     demo_step: int
     shows_syntax: bool
-    save_folder: Path
+    save_folder: "Path"
 
     def choose_theme(self, name: str) -> bool: ...
 

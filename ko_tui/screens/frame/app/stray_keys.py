@@ -1,7 +1,5 @@
 """Keys that no widget or binding handled."""
 
-from __future__ import annotations
-
 from textual.events import Key
 
 from ko_tui.screens.frame.worker import WorkerScreen

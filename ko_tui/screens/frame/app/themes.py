@@ -1,7 +1,5 @@
 """The themes of ko-tui, and the colour variables that its style sheet adds to those of Textual."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

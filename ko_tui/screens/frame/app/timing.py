@@ -1,7 +1,5 @@
 """The delays of the screens. They are a parameter of the app, so that tests do not depend on a real clock."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from typing import NamedTuple

@@ -1,16 +1,11 @@
 """The commands in advice, as they are typed on a screen: ``ko-tui --demo why web`` is ``:why web``."""
 
-from __future__ import annotations
-
 import re
-from typing import TYPE_CHECKING
 
 from ko_tui.command_line.queries import QUERIES
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.options import SessionOptions
+lazy from ko_tui.backend.access.cluster.options import SessionOptions
 
 _SHELL_ONLY = regex(
     r"(?:reload|log|cleanup|snapshot|mcp|completion|options|version|[ns]b (?:backup|kick|restore))(?![\w-])"

@@ -1,13 +1,12 @@
 """Run what was typed on the ``:`` line. A command of the shell is read by the parser of the shell."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import Any, Protocol
 
 from msgspec.structs import replace
+lazy from textual.app import App
 
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.commands.explain.terms import is_term
@@ -29,17 +28,14 @@ from ko_tui.screens.registry import every_command, make_screen
 from ko_tui.texts.i18n import for_shell, tr
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import KINDS_BY_NAME, Command
-
-if TYPE_CHECKING:
-    from textual.app import App
-
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.screens.frame.app.state import AppState
-    from ko_tui.screens.frame.inspector import Inspector
-    from ko_tui.screens.frame.menus import Menus
-    from ko_tui.screens.frame.navigator import Navigator
-    from ko_tui.screens.frame.notices import Notices
-    from ko_tui.screens.frame.prompt.command_prompt import TypedCommand
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.screens.frame.app.state import AppState
+lazy from ko_tui.screens.frame.inspector import Inspector
+lazy from ko_tui.screens.frame.menus import Menus
+lazy from ko_tui.screens.frame.navigator import Navigator
+lazy from ko_tui.screens.frame.notices import Notices
+lazy from ko_tui.screens.frame.prompt.command_prompt import TypedCommand
+lazy from ko_tui.screens.frame.prompt.node_names import with_node_keys
 
 _OPTION = regex(r"--?[A-Za-z][\w-]*(?:=.*)?")
 # A match or actions without quotes, and the options after them. A pipe or a redirection is not an operator.
@@ -52,9 +48,9 @@ class CommandHost(Protocol):
     """What a command needs of the screen where it was typed."""
 
     mode: str
-    navigator: Navigator
-    inspector: Inspector
-    menus: Menus
+    navigator: "Navigator"
+    inspector: "Inspector"
+    menus: "Menus"
 
     @property
     def app(self) -> App[Any]: ...
@@ -188,8 +184,6 @@ def _run_query(screen: CommandHost, typed: TypedCommand, name: str) -> None:
 
 
 def _open_in_namespace(screen: CommandHost, typed: TypedCommand, command: ParsedCommand) -> None:
-    from ko_tui.screens.frame.prompt.node_names import with_node_keys  # it imports the backend
-
     screen.run_task(
         "open",
         lambda session, _: with_node_keys(session, command),

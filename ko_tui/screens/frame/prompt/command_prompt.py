@@ -1,7 +1,5 @@
 """The ``:`` prompt: opening it, and finding the command that a typed line names."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from textual.dom import DOMNode
@@ -9,6 +7,8 @@ from textual.dom import DOMNode
 from ko_tui.screens.frame.content import ContentScreen
 from ko_tui.screens.registry import commands_here
 from ko_tui.widgets.commands import EVERYWHERE, Command, by_colon
+lazy from ko_tui.screens.frame.prompt.completion import completer
+lazy from ko_tui.screens.frame.prompt.words import split_command, without_secrets
 
 COMMAND_SIGN = ":"
 
@@ -29,18 +29,12 @@ class TypedCommand(NamedTuple):
 
 def open_command_prompt(screen: ContentScreen, text: str = "") -> None:
     """Open the prompt with ``text`` already typed."""
-    from ko_tui.screens.frame.prompt.completion import (
-        completer,  # the first paint must not wait for the backend
-    )
-
     history = screen.ko.command_history.lines()
     screen.prompt.open(COMMAND_SIGN, text, history=history, completer=completer(screen, screen.file_suffixes))
 
 
 def parse_command(screen: ContentScreen, line: str) -> TypedCommand | None:
     """Return the command of a line, which may be pasted from a shell; None for an empty line."""
-    from ko_tui.screens.frame.prompt.words import split_command, without_secrets  # not for the first paint
-
     line = without_secrets(line.strip())
     if not line:
         return None

@@ -1,10 +1,8 @@
 """Which screen serves a parsed command. If it sets a field that its screen lacks, the output is shown instead."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ko_tui.backend.commands.query import query_words
 from ko_tui.backend.model.names.syntax import (
@@ -20,9 +18,8 @@ from ko_tui.command_line.queries import QUERIES
 from ko_tui.command_line.query_parser import listing_command
 from ko_tui.ovn.packet import is_address, split_port
 from ko_tui.widgets.commands import ALL_NAMESPACES, EVERYWHERE, FORM_WORDS, Command
-
-if TYPE_CHECKING:
-    from ko_tui.command_line.query_parser import ParsedCommand
+lazy from ko_tui.backend.paths.trace.request import connection_words
+lazy from ko_tui.command_line.query_parser import ParsedCommand
 
 Route = tuple[str, str] | None
 """A mode, and the text for ``apply_args`` of its screen."""
@@ -67,8 +64,6 @@ def _tcpdump(command: ParsedCommand, query: Any) -> Route:
 
 def _trace(command: ParsedCommand, query: Any) -> Route:
     """Return the form with the line of a packet, in which ``--ct new`` is ``ct=new``."""
-    from ko_tui.backend.paths.trace.request import connection_words  # only a trace needs it
-
     if query.starts_at_port or not command.sets_only("namespace", "words", *_PACKET_FIELDS):
         return None
     words = list(query.words)

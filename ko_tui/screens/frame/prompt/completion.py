@@ -1,10 +1,7 @@
 """Completion of the ``:`` line: the names of commands, then their options and arguments."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.commands.query_fields import query_fields
@@ -25,9 +22,7 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import EVERYWHERE, Command, by_colon
 from ko_tui.widgets.prompt import Completer
-
-if TYPE_CHECKING:
-    from ko_tui.screens.frame.worker import WorkerScreen
+lazy from ko_tui.screens.frame.worker import WorkerScreen
 
 MAX_NAMES = 200
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp request", "nd")

@@ -1,17 +1,13 @@
 """Names for completion, read once per session: endpoints, nodes, namespaces, switches and routers, contexts."""
 
-from __future__ import annotations
-
 from functools import partial
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.access.kube.kubeconfig import load_kubeconfig
 from ko_tui.widgets.prompt import PromptLine
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
-    from ko_tui.backend.access.source import Cancel
-    from ko_tui.screens.frame.worker import WorkerScreen
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.source import Cancel
+lazy from ko_tui.backend.model.flows.logical import datapaths
+lazy from ko_tui.screens.frame.worker import WorkerScreen
 
 _KINDS = ("endpoint", "node", "datapath", "context", "namespace")
 
@@ -19,8 +15,6 @@ _KINDS = ("endpoint", "node", "datapath", "context", "namespace")
 def read_names(kind: str, session: Cluster, cancel: Cancel) -> list[str]:
     """Return the names of a kind, as they are typed. Raises KoError."""
     if kind == "datapath":
-        from ko_tui.backend.model.flows.logical import datapaths  # the : line opens without the backend
-
         return [datapath.name for datapath in datapaths(session).value]
     if kind == "context":
         return list(load_kubeconfig(session.options.kubeconfig or None).contexts)

@@ -1,7 +1,5 @@
 """Completion of the names of local files."""
 
-from __future__ import annotations
-
 import os
 from itertools import islice
 

@@ -1,7 +1,5 @@
 """Run a command that has no screen of its own, such as ``:whois``, on the open cluster."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Find the nodes among the names of a command, since a screen adds the namespace of ``-n`` to all other names."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Split a typed line into words, as a shell does."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -1,7 +1,5 @@
 """Crawl the screens, and print one line for each defect: rule, place, the keys that lead there, and the text."""
 
-from __future__ import annotations
-
 import argparse
 import asyncio
 import os

@@ -1,7 +1,5 @@
 """Walk through the states that keys lead to, and apply the rules."""
 
-from __future__ import annotations
-
 import gc
 import re
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """The rule for Flows: no word is cut, in any table of a switch, a router or a node, in words or in OVN's syntax."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The rule for the trace form: its fields, its preview and the trace that Enter opens have one packet."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import closing
 from itertools import product

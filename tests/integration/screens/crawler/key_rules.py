@@ -1,7 +1,5 @@
 """The rules for what keys do: each compares views, or reads the declaration of a command."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from itertools import zip_longest

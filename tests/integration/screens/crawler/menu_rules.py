@@ -1,7 +1,5 @@
 """The rules for menus, checked with only the arrows, Enter and Esc: every row opens, and every action is listed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The program under a crawl: it takes steps, waits for their effects, and starts again."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import tempfile

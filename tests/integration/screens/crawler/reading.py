@@ -1,7 +1,5 @@
 """Read a view from the cells and the generic widgets of a running program."""
 
-from __future__ import annotations
-
 import colorsys
 from collections.abc import Iterator, Sequence
 

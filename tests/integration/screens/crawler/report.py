@@ -1,7 +1,5 @@
 """The findings of a crawl, one line for each defect."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The rules that one view must keep."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """The clusters, and the screens at which a crawl starts."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ko_tui.backend.access.cluster.options import SessionOptions

@@ -1,7 +1,5 @@
 """The rules of step mode: keys reach each stage of a trace, each has its explanation, and each name opens."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """A screen as plain data: what the rules judge."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Matches and actions by the thousand, from a seed: most nearly valid, many spoiled in one or two places."""
 
-from __future__ import annotations
-
 import random
 import re
 

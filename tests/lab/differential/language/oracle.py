@@ -4,8 +4,6 @@ A scratch southbound database holds one Logical_Flow row a text; ovn-trace reads
 its standard error those it cannot parse. A comment with a number in front of each text tells them apart.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

@@ -1,7 +1,5 @@
 """What OVN accepts ko-tui accepts, and what OVN refuses ko-tui refuses: asked of the real OVN, from fixed seeds."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,10 +1,8 @@
 """The lab's own routes under /_lab/: faults, compaction, the audit log. For members of system:masters only."""
 
-from __future__ import annotations
-
 import asyncio
 from dataclasses import asdict
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 from aiohttp import web
@@ -12,9 +10,7 @@ from aiohttp import web
 from tests.support.lab.api.identity import MASTERS, User
 from tests.support.lab.api.resources import read_body
 from tests.support.lab.api.status import ApiError
-
-if TYPE_CHECKING:
-    from tests.support.lab.api.server import ApiServer
+lazy from tests.support.lab.api.server import ApiServer
 
 
 async def answer(request: web.Request, user: User, server: ApiServer) -> web.Response:

@@ -3,8 +3,6 @@
 Of policies only what pods/exec and its like need: match conditions, variables, validations, and bindings that deny.
 """
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Callable, Mapping, Sequence
@@ -12,6 +10,8 @@ from functools import cache
 from typing import Any
 
 import re2
+lazy import celpy
+lazy import celpy.celtypes as cel
 
 from tests.support.lab.api.identity import User
 from tests.support.lab.api.kinds import Catalogue
@@ -31,8 +31,6 @@ class Admission:
     """One policy, compiled."""
 
     def __init__(self, policy: Mapping[str, Any]) -> None:
-        import celpy  # takes long: only who has a policy needs it
-
         spec = policy["spec"]
         self._said: dict[str, str | None] = {}
         self._reads_pod = "request.name" in json.dumps(spec)
@@ -45,8 +43,6 @@ class Admission:
         ]
 
     def _compile(self, expression: str) -> Callable[[dict[str, Any]], Any]:
-        import celpy.celtypes as cel
-
         def join(words: cel.ListType, separator: cel.StringType) -> cel.StringType:
             return cel.StringType(str(separator).join(str(w) for w in words))
 
@@ -71,9 +67,6 @@ class Admission:
     def _evaluate(
         self, options: Mapping[str, Any], groups: Sequence[str], subresource: str, pod: str
     ) -> str | None:
-        import celpy
-        import celpy.celtypes as cel
-
         namespace, _, name = pod.partition("/")
         request = {
             "namespace": namespace,

@@ -1,7 +1,5 @@
 """A certificate authority for one server, and certificates of its users, made fresh in memory."""
 
-from __future__ import annotations
-
 import datetime
 import ipaddress
 

@@ -4,8 +4,6 @@ One pass over all workloads follows each change; each pass makes at most one ste
 see a rollout go on as in a real cluster, only faster.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import secrets

@@ -1,9 +1,8 @@
 """What the server says of itself: version, groups, resources, and as much OpenAPI as kubectl's validation asks for."""
 
-from __future__ import annotations
-
 from typing import Any
 
+import msgspec
 from aiohttp import web
 
 from tests.support.lab.api.kinds import VERBS, Catalogue, Kind
@@ -32,8 +31,6 @@ _SUBRESOURCES = {
 
 def answer(request: web.Request, catalogue: Catalogue) -> web.Response:
     """Discovery of any path that is no resource; ApiError 404 for others."""
-    import msgspec
-
     parts = request.path.strip("/").split("/")
     media = "application/json"
     body: Any

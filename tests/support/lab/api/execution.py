@@ -1,7 +1,5 @@
 """pods/exec over WebSocket: v4.channel.k8s.io and v5.channel.k8s.io, as the kubelet behind a real server does it."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json

@@ -3,8 +3,6 @@
 Each fault names its kind, narrows what it meets, and is used up after ``times`` hits (0: it stays).
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import threading

@@ -1,7 +1,5 @@
 """The forms in which objects are sent: whole, metadata only, or as the Table that kubectl prints."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from datetime import UTC, datetime

@@ -1,7 +1,6 @@
 """Who asks: client certificates, bearer tokens, impersonation."""
 
-from __future__ import annotations
-
+import base64
 import ssl
 from dataclasses import dataclass, field
 from typing import Any
@@ -61,8 +60,6 @@ class Authenticator:
 
 
 def _from_base64url(text: str) -> str:
-    import base64
-
     try:
         return base64.urlsafe_b64decode(text + "=" * (-len(text) % 4)).decode()
     except ValueError:

@@ -1,7 +1,5 @@
 """The kinds that the API serves: names, verbs, short names, subresources, field selectors, printer columns."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """A kubeconfig with one context per user, certificates and tokens inside."""
 
-from __future__ import annotations
-
 import base64
 from pathlib import Path
 from typing import Any

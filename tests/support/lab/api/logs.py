@@ -1,7 +1,5 @@
 """pods/log: the container's log file, or made lines."""
 
-from __future__ import annotations
-
 import asyncio
 from datetime import UTC, datetime, timedelta
 from pathlib import Path

@@ -1,13 +1,7 @@
 """Services that were made through the API: their ready pods are looked for, and forwarded to."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 from tests.support.lab.api.store import at
-
-if TYPE_CHECKING:
-    from tests.support.lab.api.controllers import Controllers
+lazy from tests.support.lab.api.controllers import Controllers
 
 
 class Services:

@@ -1,7 +1,5 @@
 """The patch formats: JSON patch (RFC 6902), merge patch (RFC 7386), strategic merge, and a plain apply."""
 
-from __future__ import annotations
-
 import copy
 from typing import Any
 

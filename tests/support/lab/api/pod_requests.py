@@ -1,7 +1,5 @@
 """The checks of an exec or log request: does the pod run, is there such a container?"""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A program that runs for an exec request: with pipes, or on a terminal of its own."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import errno

@@ -1,7 +1,5 @@
 """RBAC: may this user do this? Evaluated from the Role and binding objects in the store."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """Objects over HTTP: list, get, create, replace, patch, delete, scale, status."""
 
-from __future__ import annotations
-
 import base64
 import gzip
 import json

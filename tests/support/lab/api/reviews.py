@@ -3,8 +3,6 @@
 ``kubectl auth can-i`` sends the first in protobuf, so the few fields of that message are read by hand.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

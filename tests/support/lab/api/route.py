@@ -1,7 +1,5 @@
 """A request taken apart as the API server does it: which resource, which verb (RequestInfo)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from urllib.parse import unquote
 

@@ -1,7 +1,5 @@
 """Where the containers of pods really run: what the API needs to know of a cluster behind it."""
 
-from __future__ import annotations
-
 import os
 import tempfile
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Label and field selectors (k8s.io/apimachinery labels and fields packages)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 

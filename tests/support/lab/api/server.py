@@ -1,7 +1,5 @@
 """The API server: HTTPS on 127.0.0.1, each request authenticated, authorised, audited and answered."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import gzip

@@ -1,7 +1,5 @@
 """Refusals as the API server words them: a ``Status`` object and its HTTP code."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.support.lab.api.kinds import Kind

@@ -4,8 +4,6 @@ An object is kept as its JSON, so that fifty thousand pods fit and a list is a j
 object gets a fresh decoded copy. Any thread may call; each change is one atomic step.
 """
 
-from __future__ import annotations
-
 import bisect
 import threading
 import uuid

@@ -1,7 +1,5 @@
 """Watches: the changes of a kind as a stream of JSON lines."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from dataclasses import dataclass

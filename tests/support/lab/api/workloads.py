@@ -1,19 +1,14 @@
 """Deployments, DaemonSets and StatefulSets: one step at a time towards their spec, and their status."""
 
-from __future__ import annotations
-
 import copy
 import json
 import zlib
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from tests.support.lab.api.kinds import Kind
 from tests.support.lab.api.status import ApiError
 from tests.support.lab.api.store import Entry, Object, at, now
-
-if TYPE_CHECKING:
-    from tests.support.lab.api.controllers import Controllers
+lazy from tests.support.lab.api.controllers import Controllers
 
 HASH = "pod-template-hash"
 REVISION = "controller-revision-hash"

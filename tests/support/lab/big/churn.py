@@ -1,7 +1,5 @@
 """Deployments that come and go in a large cluster, each with new pods and a NetworkPolicy."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

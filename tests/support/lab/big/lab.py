@@ -7,8 +7,6 @@ The ovn-controllers of the lab's own three nodes are paused before the pods are 
 the small lab. With 5,000 pods, each would install 130,000 flows: what a node answers is smaller than in a real cluster.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import replace

@@ -9,8 +9,6 @@
 OVN 23.03 has no ACL tiers. So there is no Pass rule and no baseline policy, and priorities alone give the right order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from ipaddress import ip_network

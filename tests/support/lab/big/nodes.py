@@ -5,8 +5,6 @@ tunnel to every other node. The ovs-vswitchd, ovn-controller and logs are those 
 passes these nodes.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterator
 from pathlib import Path

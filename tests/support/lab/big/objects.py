@@ -1,7 +1,5 @@
 """The Kubernetes objects of a large cluster. A pod has about 7 KB of JSON, with probes, volumes and managedFields."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The Kubernetes objects of the policies of a large cluster."""
 
-from __future__ import annotations
-
 from tests.support.lab.api.store import Object
 from tests.support.lab.big.rules import AdminPolicy, Direction, Group, NetworkPolicy, Port, Rule
 from tests.support.lab.objects.made import new

@@ -1,7 +1,5 @@
 """The address sets and ACLs that kube-ovn-controller v1.16 writes for the policies of a large cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import product

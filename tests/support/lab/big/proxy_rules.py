@@ -1,7 +1,5 @@
 """A table nat in the shape of kube-proxy's: 17 rules for a Service with five endpoints."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from tests.support.lab.big import nodes

@@ -3,8 +3,6 @@
 They are what kube-ovn-controller v1.16 writes; tests/long/controller/test_big_rows.py compares the two.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any

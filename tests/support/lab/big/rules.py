@@ -1,13 +1,10 @@
 """Policies and subnet ACLs, in the form from which both their objects and their rows are written."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
-if TYPE_CHECKING:
-    from tests.support.lab.big.shape import Pod
+lazy from tests.support.lab.big.shape import Pod
 
 Direction = Literal["ingress", "egress"]
 

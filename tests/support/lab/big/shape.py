@@ -4,8 +4,6 @@ For every 50 pods there is a node and a namespace. A namespace has ten Deploymen
 and two NetworkPolicies. Its pods are in one of four IPv4 subnets, and on nodes chosen at random.
 """
 
-from __future__ import annotations
-
 import hashlib
 import uuid
 from collections.abc import Iterator, Mapping, Sequence

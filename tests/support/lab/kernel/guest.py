@@ -1,7 +1,5 @@
 """``python -m tests.support.lab.kernel.guest``: run the lab inside the virtual machine, and publish its kubeconfig."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Start the virtual machine that holds the kernel lab, and reach its API from this machine."""
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import json

@@ -1,7 +1,5 @@
 """Forward a port of 127.0.0.1 to an address in another network namespace."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import threading

@@ -1,7 +1,5 @@
 """A small client of the Kubernetes API, and a cache of objects that watches keep current."""
 
-from __future__ import annotations
-
 import contextlib
 import ssl
 import threading

@@ -4,8 +4,6 @@ Not done: iptables (so no natOutgoing), bandwidth limits, and attachments of oth
 Source: kube-ovn pkg/daemon, v1.16.2.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

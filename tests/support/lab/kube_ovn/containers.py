@@ -1,7 +1,5 @@
 """What runs in the pods: kube-ovn-controller itself, the daemons of OVN, and servers on the container ports."""
 
-from __future__ import annotations
-
 import contextlib
 import socket
 import subprocess

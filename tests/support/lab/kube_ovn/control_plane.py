@@ -1,7 +1,5 @@
 """etcd, kube-apiserver and kube-controller-manager as processes on 127.0.0.1."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import ssl

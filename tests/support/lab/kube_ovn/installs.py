@@ -4,8 +4,6 @@ Cilium, kube-proxy and the first CNI do not run. Their DaemonSets are there, wit
 ``python -m tests.support.lab.kube_ovn.installs [NAME...]`` records the snapshots for the tests.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

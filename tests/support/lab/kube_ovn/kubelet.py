@@ -3,8 +3,6 @@
 Two annotations of a pod say what its containers do: ``lab/ready: "false"`` and ``lab/phase: Succeeded`` or ``Failed``.
 """
 
-from __future__ import annotations
-
 import contextlib
 import sys
 import threading

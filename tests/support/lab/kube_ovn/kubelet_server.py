@@ -1,7 +1,5 @@
 """The kubelet's port, where the API server sends requests for exec and logs."""
 
-from __future__ import annotations
-
 from urllib.parse import unquote
 
 from aiohttp import web

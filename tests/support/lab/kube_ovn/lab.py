@@ -1,7 +1,5 @@
 """The lab with the real kube-ovn-controller."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

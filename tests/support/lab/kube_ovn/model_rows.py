@@ -2,8 +2,6 @@
 default lab, which loads them (``tests/support/lab/recorded.py``).
 """
 
-from __future__ import annotations
-
 import json
 import re
 from copy import deepcopy

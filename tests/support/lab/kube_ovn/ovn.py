@@ -1,7 +1,5 @@
 """OVN with an empty northbound database: whole, or only its two databases."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 

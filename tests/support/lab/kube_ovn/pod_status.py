@@ -1,7 +1,5 @@
 """The status and the events that a kubelet reports for a pod."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 

@@ -19,8 +19,6 @@ The lab installs the chart on three nodes, and creates the objects in ``tests/fi
 ``ARGS='--set func.ENABLE_LB=false'`` sets a value of the chart, and ``--base FILE`` gives other objects.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Mapping

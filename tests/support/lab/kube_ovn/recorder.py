@@ -1,7 +1,5 @@
 """Apply cases to the real controller, and record what it does. ``tests/support/recordings.py`` has the formats."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """Record all cases on one version of Kube-OVN, and compare its rows with those of the version before."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

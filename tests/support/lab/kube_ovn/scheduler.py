@@ -1,7 +1,5 @@
 """Choose a node for a pod, by its node selector, required affinities and the nodes' load. Taints are ignored."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from tests.support.lab.api.store import Object, at

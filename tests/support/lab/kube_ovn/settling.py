@@ -1,7 +1,5 @@
 """Follow the controller's log, and wait until the cluster has stopped changing."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

@@ -1,7 +1,5 @@
 """Bring a lab back to its base after a case."""
 
-from __future__ import annotations
-
 import contextlib
 import copy
 

@@ -1,7 +1,5 @@
 """The Kubernetes objects of the lab, made from its topology, and put into an API server."""
 
-from __future__ import annotations
-
 from tests.support.lab.api.server import ApiServer
 from tests.support.lab.objects import access, cluster, custom, parts, services, workload_pods
 from tests.support.lab.objects.made import Made

@@ -1,7 +1,5 @@
 """RBAC of the lab's users: ``reader`` may look and exec in kube-system, ``noexec`` may only look."""
 
-from __future__ import annotations
-
 from tests.support.lab.objects.made import Made, Object, new
 from tests.support.lab.topology import NAMESPACE
 

@@ -1,7 +1,5 @@
 """Nodes and namespaces, the ServiceAccounts and ConfigMaps that diagnosis looks for."""
 
-from __future__ import annotations
-
 from tests.support.lab.objects.made import CREATED, Made, new
 from tests.support.lab.topology import CONTROL, NAMESPACE, NODES, PODS
 

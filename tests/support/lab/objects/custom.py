@@ -1,7 +1,5 @@
 """Kube-OVN's custom resources and those of its neighbours (Multus, KubeVirt), with their definitions."""
 
-from __future__ import annotations
-
 import ipaddress
 import json
 

@@ -1,7 +1,5 @@
 """Pieces that the lab's objects are made of."""
 
-from __future__ import annotations
-
 import uuid
 from dataclasses import dataclass, field
 from typing import Any

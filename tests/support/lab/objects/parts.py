@@ -1,7 +1,5 @@
 """Kube-OVN's own workloads: the recorded containers of its chart, in pods with fixed names."""
 
-from __future__ import annotations
-
 from tests.support.lab.objects.made import Made, Object, container, daemon_set, deployment, new, template
 from tests.support.lab.recorded import chart_container
 from tests.support.lab.topology import NAMESPACE, NODES

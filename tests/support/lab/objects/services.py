@@ -1,7 +1,5 @@
 """Services with their EndpointSlices, among them those that follow the leader labels."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from tests.support.lab.objects.made import Made, Object, new

@@ -1,7 +1,5 @@
 """The pods that use the network, with Kube-OVN's annotations, and the workloads that some of them belong to."""
 
-from __future__ import annotations
-
 import json
 
 from tests.support.lab.api.workloads import REVISION, owner, template_hash

@@ -3,8 +3,6 @@
 Written so, an object keeps its uid and status, and needs no controller manager or scheduler to be accepted.
 """
 
-from __future__ import annotations
-
 import base64
 import contextlib
 import http.client

@@ -1,11 +1,10 @@
 """kube-apiserver and etcd as processes, with what the lab's own API server offers to tests."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import json
 import os
+import socket
 import ssl
 import subprocess
 import urllib.request
@@ -15,6 +14,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
+import pytest
 import yaml
 from aiohttp import web
 from cryptography.hazmat.primitives import serialization
@@ -56,8 +56,6 @@ class StreamFaults(Faults):
 
     def add(self, kind: Kind, **conditions: Any) -> Fault:
         if kind not in STREAM_FAULTS:
-            import pytest
-
             pytest.skip(f"needs the lab's own API server: a real one does not {kind} on request")
         return super().add(kind, **conditions)
 
@@ -325,8 +323,6 @@ def _audited(event: Object) -> Audit:
 
 def free_port() -> int:
     """Return a port of 127.0.0.1 that nothing listens on now."""
-    import socket
-
     with socket.socket() as probe:
         probe.bind(("127.0.0.1", 0))
         return int(probe.getsockname()[1])

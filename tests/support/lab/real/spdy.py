@@ -3,8 +3,6 @@
 Only what an exec needs: the client opens its streams in a known order, so their compressed headers are not read.
 """
 
-from __future__ import annotations
-
 import asyncio
 import struct
 import zlib

@@ -1,7 +1,5 @@
 """Pods of Kube-OVN that do not start: the saved real cluster, with container states and recorded logs put in."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import nullcontext
 from random import Random

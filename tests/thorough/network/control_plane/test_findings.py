@@ -1,7 +1,5 @@
 """What is wrong with a control plane: recorded raft clusters in trouble, and one case for each other rule."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Findings on Kube-OVN's own objects: what is not ready, what failed, and full subnets."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """References, deletions, addresses and events, on the states that the real controller left."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from copy import deepcopy
 from datetime import datetime

@@ -1,7 +1,5 @@
 """The checks of objects on every settled state of the recordings."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.network.services.endpoints import NoEndpoints

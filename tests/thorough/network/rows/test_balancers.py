@@ -1,7 +1,5 @@
 """A load balancer for each Service. The rows have invented names, since the comparison must not depend on those."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """A difference is a problem only if a packet shows harm. ``test_mutations.py`` has those that change the flows."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 

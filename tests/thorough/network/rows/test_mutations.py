@@ -3,8 +3,6 @@
 ``python -m tests.support.drift`` has all of them.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import msgspec

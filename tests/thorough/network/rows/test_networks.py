@@ -1,7 +1,5 @@
 """Vpcs, Subnets, gateways, NAT rules and Services, in a cluster of the real controller with one change at a time."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

@@ -1,7 +1,5 @@
 """What is read for one pod gives the same answer as the whole cluster does."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator
 from contextlib import closing
 

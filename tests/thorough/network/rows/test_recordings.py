@@ -3,8 +3,6 @@
 ``python -m tests.support.replay.drift`` prints the differences.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.model.model import Model

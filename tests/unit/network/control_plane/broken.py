@@ -1,7 +1,5 @@
 """The saved real cluster, with failing pods of Kube-OVN put in."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Check a control plane whose facts are given, such as the recorded members of a Raft cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from typing import Any

@@ -1,7 +1,5 @@
 """Log lines count only in their context, and a claim about a certificate is checked."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

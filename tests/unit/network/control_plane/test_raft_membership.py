@@ -1,7 +1,5 @@
 """Servers that do not join their Raft cluster, as a real ovsdb-server reported them, and NODE_IPS."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

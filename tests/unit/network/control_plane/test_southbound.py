@@ -1,7 +1,5 @@
 """The northbound database against the southbound one, and bindings against nodes, in a cluster of the real northd."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

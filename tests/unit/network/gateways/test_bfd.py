@@ -1,7 +1,5 @@
 """What findings/bfd-*.sh show, put into the demo."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.model.budget import Budget

@@ -1,7 +1,5 @@
 """The sessions of BGP speakers. The outputs are those of gobgp 3.10 with a real peer."""
 
-from __future__ import annotations
-
 import pytest
 
 from ko_tui.backend.model.budget import Budget

@@ -1,7 +1,5 @@
 """A cluster of the controller of 1.17. Its RouterLBRule selects no pod, and shop/v6 has only IPv6."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

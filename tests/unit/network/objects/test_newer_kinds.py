@@ -1,7 +1,5 @@
 """The kinds and annotations of Kube-OVN 1.16 and 1.17, on recordings of its controller."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

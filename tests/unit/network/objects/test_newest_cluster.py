@@ -1,7 +1,5 @@
 """A healthy cluster of the real controller 1.17.6, with NodePorts, a LoadBalancer, security groups and named ports."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

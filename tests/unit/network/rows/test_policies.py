@@ -1,7 +1,5 @@
 """Policies, security groups and ACLs, in a cluster of the real controller with one row removed or altered."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

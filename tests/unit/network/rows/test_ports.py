@@ -1,7 +1,5 @@
 """The ports of pods and nodes, in a cluster of the real controller with one change at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from typing import Any

@@ -1,7 +1,5 @@
 """What is in progress, what is not checked, and since when a difference exists."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

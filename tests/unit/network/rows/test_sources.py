@@ -1,7 +1,5 @@
 """The lists that a comparison requests."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

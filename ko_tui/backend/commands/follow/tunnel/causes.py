@@ -4,8 +4,6 @@ The packets pass the sender's tunnel device, IP stack and NIC, the network, and 
 reverse. Each part has its own checks, so that only a place that lost packets is blamed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Check the tunnel device and the NICs of a tunnel's nodes: their state, MTU and queues."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ko_tui.backend.commands.follow.model import cause

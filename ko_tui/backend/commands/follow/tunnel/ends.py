@@ -1,7 +1,5 @@
 """The two nodes of a tunnel of the kernel datapath. Their state is read once, and only when a check needs it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Collection, Mapping
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Check the sender's route and neighbour entry for the tunnel packets."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.follow.evidence import known_cause

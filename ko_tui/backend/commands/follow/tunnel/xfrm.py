@@ -1,7 +1,5 @@
 """Find the IPsec policy that applies to the tunnel packets, in the output of ``ip xfrm policy`` (ip-xfrm(8))."""
 
-from __future__ import annotations
-
 import re
 from itertools import pairwise
 

@@ -5,8 +5,6 @@ the method of kubectl-ko, it needs no temporary file in the pod. Without a leade
 (Open vSwitch 3.1), so the backup is made from the committed entries of a member's file.
 """
 
-from __future__ import annotations
-
 import hashlib
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Remove a member from a Raft cluster, if that is safe (``kubectl ko nb|sb kick``)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from msgspec import Struct

@@ -1,7 +1,5 @@
 """``ko-tui nb`` and ``ko-tui sb``: the members of an OVN database, and kick, backup and restore."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal

@@ -1,7 +1,5 @@
 """Run groups of checks in parallel."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 

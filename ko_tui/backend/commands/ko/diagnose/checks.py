@@ -3,8 +3,6 @@
 Source: kube-ovn dist/images/kubectl-ko.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from itertools import starmap

@@ -1,7 +1,5 @@
 """Check what an installation of Kube-OVN needs: its CRDs and accounts, DNS and kube-proxy."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """The checks of ``env-check`` and ``tuning check`` as a part of ``diagnose``."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

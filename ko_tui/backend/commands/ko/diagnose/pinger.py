@@ -3,8 +3,6 @@
 Each pinger connects to the other nodes, their pods, DNS and any given targets (kube-ovn pkg/pinger/ping.go).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes, map_parallel

@@ -1,7 +1,5 @@
 """Run ``diagnose`` with temporary targets for the pingers: a NodePort Service, and for a subnet a pod on each node."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """``ko-tui diagnose``."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Annotated, ClassVar
 

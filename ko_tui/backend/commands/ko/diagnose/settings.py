@@ -1,7 +1,5 @@
 """The options of ``diagnose`` that change what it tests."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 

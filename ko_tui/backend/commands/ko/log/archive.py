@@ -4,8 +4,6 @@ Log directories are streamed with tar(1), and the output of each command becomes
 lists what is missing.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import tarfile

@@ -1,7 +1,5 @@
 """``ko-tui log``: the logs of every node in one archive."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from pathlib import Path

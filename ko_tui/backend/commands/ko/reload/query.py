@@ -1,7 +1,5 @@
 """``ko-tui reload``: restart the components of Kube-OVN, one at a time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Annotated, ClassVar
 

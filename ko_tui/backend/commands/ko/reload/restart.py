@@ -1,7 +1,5 @@
 """Restart the components of Kube-OVN, one at a time (``kubectl ko reload``)."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from msgspec import Struct

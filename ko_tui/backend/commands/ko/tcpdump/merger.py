@@ -1,7 +1,5 @@
 """Merge the packets of several captures in the order of their timestamps."""
 
-from __future__ import annotations
-
 import heapq
 import threading
 import time

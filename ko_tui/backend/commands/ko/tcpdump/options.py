@@ -1,7 +1,5 @@
 """Translate the options of tcpdump(8) into those of ``ko-tui tcpdump``."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator, Sequence
 from typing import Literal, get_args

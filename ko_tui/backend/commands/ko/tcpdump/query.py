@@ -1,7 +1,5 @@
 """The command ``tcpdump``: packets are captured in the cluster, and decoded here."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager

@@ -1,9 +1,7 @@
 """``ko-tui nbctl ...``, ``vsctl ...`` and the other tools of kubectl ko, under the guard."""
 
-from __future__ import annotations
-
 import shlex
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.tool_calls import ToolCall, prepare_call
@@ -11,9 +9,8 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import tr
-
-if TYPE_CHECKING:
-    from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.access.cluster.connection import Cluster
+lazy from ko_tui.backend.commands.ko.tools.run import run_tool
 
 # No tool has an option with one of these names.
 _WITH_VALUE = frozenset({"--yes", "--kubeconfig", "--context", "--snapshot"})
@@ -55,10 +52,6 @@ class RunTool(Query[ToolResult], frozen=True):
         prepare_call(self.args, options.mode)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ToolResult:
-        from ko_tui.backend.commands.ko.tools.run import (
-            run_tool,  # a refused call does not wait for the cluster's modules
-        )
-
         call = prepare_call(self.args, cluster.options.mode)
         if call.decision.writes:
             frontend.confirm(shlex.join(call.argv), target=call.node or call.tool.word)

@@ -1,7 +1,5 @@
 """Run a prepared call of a ``kubectl ko`` tool in the right pod, or on a saved database."""
 
-from __future__ import annotations
-
 from typing import Unpack
 
 from msgspec.structs import replace
@@ -18,6 +16,7 @@ from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
+lazy from ko_tui.backend.access.snapshot.saved_tools import tool_output
 
 TOOL_SECONDS = 120.0
 # These targets run in the ovn-central pod, and their process IDs are valid only there.
@@ -111,10 +110,6 @@ def _run_on_rows(cluster: Cluster, database: DatabaseName, call: ToolCall) -> Co
 
     Raises NotInSnapshotError if the file lacks that database, and UsageError as ``tool_output`` does.
     """
-    from ko_tui.backend.access.snapshot.saved_tools import (
-        tool_output,  # slow to import, and a live cluster does not need it
-    )
-
     try:
         stdout = tool_output(cluster.database(database), call.argv[1:])
     except RefusedError:

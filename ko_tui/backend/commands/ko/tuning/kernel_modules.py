@@ -4,8 +4,6 @@ It compiled a module in a privileged container on the administrator's machine, a
 kube-ovn-cni pod. ko-tui prints those commands, and runs only the removal.
 """
 
-from __future__ import annotations
-
 import shlex
 
 from ko_tui.backend.access.cluster.connection import Cluster

@@ -1,7 +1,5 @@
 """``ko-tui tuning``: check the performance settings of the nodes, as Kube-OVN's performance guide lists them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from functools import partial

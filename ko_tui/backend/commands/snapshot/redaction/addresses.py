@@ -4,8 +4,6 @@ Whether a bit of an IP address is flipped depends only on the bits before it, so
 share one (Xu, Fan, Ammar and Moon, "Prefix-Preserving IP Address Anonymization", 2002).
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable
 from ipaddress import ip_network
 from random import Random

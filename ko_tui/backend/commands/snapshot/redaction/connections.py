@@ -1,7 +1,5 @@
 """Redact a recorded connection. Its sentences are left out, since they can quote any rule."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Write a redacted copy of a snapshot."""
 
-from __future__ import annotations
-
 import gzip
 import zlib
 from collections.abc import Callable, Iterator, Mapping

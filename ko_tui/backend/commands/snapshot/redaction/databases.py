@@ -1,7 +1,5 @@
 """Redact OVSDB files, standalone and clustered, with all their transactions. Sources: ovsdb(5), RFC 7047."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, BinaryIO
 

@@ -3,8 +3,6 @@
 The results still have names and addresses, for :meth:`TextRedactor.text` to replace.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache, partial
 

@@ -1,7 +1,5 @@
 """Find the hashes in the names of rows, which must follow the new names of their objects."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from itertools import product

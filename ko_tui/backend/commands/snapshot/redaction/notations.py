@@ -1,7 +1,5 @@
 """Find and replace addresses in the ways in which they are written: dotted, in host names, reversed, and as numbers."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Redact Kubernetes objects. Only listed fields and the annotations of known programs are kept."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Redact the output of commands, line by line."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ Names are replaced word by word, and their separators stay. So a name that is co
 POD.NAMESPACE or a port group with dots for hyphens, is composed of their replacements.
 """
 
-from __future__ import annotations
-
 import string
 from collections.abc import Iterable
 from random import Random

@@ -1,7 +1,5 @@
 """Replace the addresses and private words in any text, in the same way wherever they occur."""
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache, partial
 from random import Random

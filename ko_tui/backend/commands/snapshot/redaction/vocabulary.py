@@ -1,7 +1,5 @@
 """The words that are public: those of Kubernetes, Kube-OVN, OVN, Open vSwitch and Linux."""
 
-from __future__ import annotations
-
 from functools import cache
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Compare the ACLs of a port group or switch with those that its owner needs, by all that decides about a packet."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """The ways in which the rows of a policy can be wrong, and the connections that they affect."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, ClassVar, NamedTuple, Self
 

@@ -1,7 +1,5 @@
 """Compare the port group, the ACLs and the address sets of one policy or security group with the rows it needs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from functools import cached_property, partial
 from typing import Any

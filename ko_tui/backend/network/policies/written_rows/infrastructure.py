@@ -1,7 +1,5 @@
 """Compare the ACLs of Subnets and of nodes with their rows."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable, Iterator
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Compare NetworkPolicies and cluster-wide policies with their rows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import partial
 

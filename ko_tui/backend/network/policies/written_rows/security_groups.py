@@ -1,7 +1,5 @@
 """Compare SecurityGroups with their rows, and with the port group that drops what none of them allows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import asdict, replace

@@ -1,7 +1,5 @@
 """The pods and Services behind the ports and addresses in the rows of policies."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint

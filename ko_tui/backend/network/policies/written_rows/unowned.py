@@ -1,7 +1,5 @@
 """Find the port groups and address sets of deleted policies, and those that were made by hand."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Check the fixed addresses that a NIC requests. Source: Kube-OVN 1.14 to 1.16, pkg/ipam."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from ipaddress import ip_address
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Check the annotations of a pod. Source: Kube-OVN 1.14 to 1.16, pkg/util/validator.go."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator, Sequence
 from typing import ClassVar

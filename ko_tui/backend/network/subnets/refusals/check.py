@@ -4,8 +4,6 @@ The controller's error often is one word, such as AddressConflict, and a snapsho
 checked too, in the controller's order (Kube-OVN 1.14 to 1.16, pkg/controller/pod.go and pkg/util/validator.go).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Check the IP family that a NIC requests. Source: Kube-OVN 1.17, pkg/util/validator.go and pkg/controller/pod.go."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.kinds.pods import Pod

@@ -1,7 +1,5 @@
 """Find the pods that have their addresses, and that the CNI plugin fails to connect."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator, Sequence
 from typing import Self
 

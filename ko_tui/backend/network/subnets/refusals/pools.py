@@ -1,7 +1,5 @@
 """Check the IPPools that a NIC requests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import ClassVar
 

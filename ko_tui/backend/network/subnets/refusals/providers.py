@@ -4,8 +4,6 @@ kube-ovn-controller derives that name from the definition, and kube-ovn-cni read
 pkg/controller/pod.go and pkg/daemon/handler.go). The functions raise UnreadError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.access.cluster.endpoints import has_port, nics_of_pod

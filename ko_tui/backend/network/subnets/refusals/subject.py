@@ -1,7 +1,5 @@
 """The pods that wait for kube-ovn-controller, and what all reasons for that share."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from itertools import count

@@ -1,7 +1,5 @@
 """Check that the subnets of a NIC exist, are ready, and have an address for it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """The ways in which the rows of an object on a switch or router can be wrong, and the packets that they affect."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """What a row of a switch or router does for traffic, which pods depend on it, and how to have it written again."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

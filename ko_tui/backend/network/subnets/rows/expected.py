@@ -1,7 +1,5 @@
 """Find the rows that an object should have, by running its writer on an empty database."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Identify the rows of switches and routers without their UUIDs, and read the values that decide about traffic."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 

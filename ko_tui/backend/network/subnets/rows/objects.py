@@ -1,7 +1,5 @@
 """Find the rows of a Vpc, Subnet, Node, egress gateway or NAT rule that are missing or have other values."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace

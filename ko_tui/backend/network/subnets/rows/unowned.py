@@ -3,8 +3,6 @@
 Rows that nothing refers to are ignored, since they cannot change a packet. The controller leaves many of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 

@@ -3,8 +3,6 @@
 ovn-central is stopped meanwhile, so its files are reached through a helper pod on each node.
 """
 
-from __future__ import annotations
-
 import contextlib
 import zlib
 from collections.abc import Callable, Container, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Examine the database files of ovn-central members, and choose the most recent one."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Sequence
 from typing import Literal

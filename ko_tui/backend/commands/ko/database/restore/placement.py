@@ -3,8 +3,6 @@
 On another node, Kube-OVN's start-db.sh exits, or with a single address in NODE_IPS starts empty databases (1.17).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.pods import node_ips

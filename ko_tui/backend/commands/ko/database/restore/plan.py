@@ -1,7 +1,5 @@
 """Plan a restore of the northbound database, check that it is possible, and run it."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

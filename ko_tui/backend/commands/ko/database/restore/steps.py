@@ -8,8 +8,6 @@ file, which would bring the old cluster back, so those files are renamed too.
 Every step is idempotent: after an interruption it is run again from its start.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 from collections.abc import Callable
