@@ -23,9 +23,9 @@ from ko_tui.cli.help import (
 )
 from ko_tui.cli.parser import screen_parser
 from ko_tui.cli.tool_help import tool_usage
-from ko_tui.command_line.plugin_aliases import ALIASES
-from ko_tui.command_line.queries import QUERIES, Group, commands_in
-from ko_tui.command_line.query_loader import load_query
+from ko_tui.command_list import QUERIES, Group, commands_in
+from ko_tui.syntax.plugin_aliases import ALIASES
+from ko_tui.syntax.query_loader import load_query
 
 DOCS = Path(__file__).parent
 COLUMNS = "100"

@@ -10,10 +10,10 @@ from ko_tui import JSON_SCHEMA, __version__
 from ko_tui.cli.help import exit_status_help
 from ko_tui.cli.messages import note
 from ko_tui.cli.parser import screen_parser
-from ko_tui.command_line.global_options import COMMON_OPTIONS, without_options
-from ko_tui.command_line.plugin_aliases import FIRST_WORDS
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.errors import UsageError
+from ko_tui.syntax.global_options import COMMON_OPTIONS, without_options
+from ko_tui.syntax.plugin_aliases import FIRST_WORDS
 from ko_tui.texts.i18n import tr
 lazy from ko_tui.cli.corrections import correction
 

@@ -15,7 +15,10 @@ from ko_tui.backend.commands.query_fields import QueryField, query_fields
 from ko_tui.cli.frontend import MessageFrontend
 from ko_tui.cli.help import example_lines
 from ko_tui.cli.tool_help import tool_help
-from ko_tui.command_line.global_options import (
+from ko_tui.command_list import QUERIES
+from ko_tui.errors import KoError
+from ko_tui.render.help_formatter import HelpFormatter, fold_help
+from ko_tui.syntax.global_options import (
     COMMON_OPTIONS,
     NAMESPACE_OPTIONS,
     add_global_options,
@@ -24,11 +27,8 @@ from ko_tui.command_line.global_options import (
     peek_option,
     without_options,
 )
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_loader import load_query
-from ko_tui.command_line.query_parser import ArgumentsError, CommandLineParser, QueryParser
-from ko_tui.errors import KoError
-from ko_tui.render.help_formatter import HelpFormatter, fold_help
+from ko_tui.syntax.query_loader import load_query
+from ko_tui.syntax.query_parser import ArgumentsError, CommandLineParser, QueryParser
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 from ko_tui.util.suggestions import did_you_mean

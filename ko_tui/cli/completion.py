@@ -17,8 +17,8 @@ from ko_tui.cli.builtin_commands import BUILTINS, SHELL_SETUP
 from ko_tui.cli.command_parser import CommandParser
 from ko_tui.cli.parser import screen_parser
 from ko_tui.cli.tool_help import tool_commands
-from ko_tui.command_line.global_options import default_args, find_command
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
+from ko_tui.syntax.global_options import default_args, find_command
 from ko_tui.texts.i18n import tr
 
 _PROTOCOLS = ("tcp", "udp", "sctp", "icmp")

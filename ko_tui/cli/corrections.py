@@ -6,11 +6,11 @@ from collections.abc import Iterable, Sequence
 from ko_tui.backend.model.names.syntax import kind_of, kinds_named
 from ko_tui.cli.command_parser import snapshot_correction
 from ko_tui.cli.suggested_lines import cluster_line, command_line, object_line, split_word
-from ko_tui.command_line.global_options import (
+from ko_tui.command_list import QUERIES
+from ko_tui.syntax.global_options import (
     COMMON_OPTIONS,
     without_options,
 )
-from ko_tui.command_line.queries import QUERIES
 from ko_tui.texts.i18n import tr
 from ko_tui.util.suggestions import did_you_mean, most_similar
 

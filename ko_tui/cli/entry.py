@@ -14,11 +14,11 @@ from typing import Any
 
 from ko_tui.cli.crash import report_crash
 from ko_tui.cli.messages import detail, note, report
-from ko_tui.command_line.global_options import default_args, find_command, peek_option
-from ko_tui.command_line.plugin_aliases import expand_alias, group_help
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.removed import refuse_removed
+from ko_tui.command_list import QUERIES
 from ko_tui.errors import KoError, UsageError
+from ko_tui.syntax.global_options import default_args, find_command, peek_option
+from ko_tui.syntax.plugin_aliases import expand_alias, group_help
+from ko_tui.syntax.removed import refuse_removed
 from ko_tui.texts.i18n import pick_language, set_cluster_flags, set_language, tr
 from ko_tui.util.concealed import conceal
 lazy from ko_tui.app import run

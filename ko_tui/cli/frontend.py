@@ -13,11 +13,11 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result
 from ko_tui.cli import messages, output
 from ko_tui.cli.signals import cancel_on_signal
-from ko_tui.command_line.queries import CommandEntry
-from ko_tui.command_line.query_loader import load_renderer
+from ko_tui.command_list import CommandEntry
 from ko_tui.errors import KoError
 from ko_tui.render.formats import structured_text
 from ko_tui.render.page import Page
+from ko_tui.syntax.query_loader import load_renderer
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import visible
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from unicodedata import east_asian_width
 
-from ko_tui.command_line.queries import QUERIES, Group, commands_in
+from ko_tui.command_list import QUERIES, Group, commands_in
 from ko_tui.render.help_formatter import fold_help
 from ko_tui.texts.i18n import N_, tr
 

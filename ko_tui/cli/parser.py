@@ -6,8 +6,8 @@ from typing import Any
 
 from ko_tui import __version__
 from ko_tui.cli.help import overview
-from ko_tui.command_line.global_options import SCREEN_OPTIONS, add_global_options
 from ko_tui.render.help_formatter import HelpFormatter
+from ko_tui.syntax.global_options import SCREEN_OPTIONS, add_global_options
 from ko_tui.texts.i18n import tr
 from ko_tui.util.arguments import GroupedParser
 

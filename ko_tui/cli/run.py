@@ -12,10 +12,10 @@ from ko_tui.cli.command_parser import parse_command
 from ko_tui.cli.frontend import TerminalFrontend
 from ko_tui.cli.messages import note
 from ko_tui.cli.signals import handle_signals, time_limit
-from ko_tui.command_line.global_options import COMMON_OPTIONS, peek_option
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.render.formats import structured_text
+from ko_tui.syntax.global_options import COMMON_OPTIONS, peek_option
 from ko_tui.texts.i18n import ENGLISH, current_language, set_cluster_flags, set_language, tr
 from ko_tui.util.files import has_journal
 lazy from ko_tui.cli.cluster import open_for_command

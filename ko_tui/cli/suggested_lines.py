@@ -5,15 +5,15 @@ from collections.abc import Sequence
 
 from ko_tui.backend.model.names.syntax import describing_command, kind_of
 from ko_tui.cli.command_parser import CommandParser
-from ko_tui.command_line.global_options import (
+from ko_tui.errors import KoError
+from ko_tui.syntax.global_options import (
     COMMON_OPTIONS,
     NAMESPACE_OPTIONS,
     find_command,
     select_options,
     without_options,
 )
-from ko_tui.command_line.query_parser import listing_command
-from ko_tui.errors import KoError
+from ko_tui.syntax.query_parser import listing_command
 
 _CLUSTER_OPTIONS = [option for option in COMMON_OPTIONS if not option.short]
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.cli.parser import parse_screen_args
-from ko_tui.command_line.global_options import default_args
+from ko_tui.syntax.global_options import default_args
 
 PROGRAM = """
 import json, sys

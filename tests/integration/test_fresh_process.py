@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from ko_tui.cli.entry import main
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from tests.support.folders import ROOT
 from tests.unit.outputs.commands import TEXT_ONLY, WITH_JSON
 

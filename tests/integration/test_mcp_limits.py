@@ -39,8 +39,8 @@ import pathlib, sys
 from ko_tui.backend.access.source import RequestCancelledError
 from ko_tui.cli.entry import main
 from ko_tui.cli.mcp import server
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_loader import load_query
+from ko_tui.command_list import QUERIES
+from ko_tui.syntax.query_loader import load_query
 
 def execute(self, cluster, cancel, frontend):
     if cancel.wait(30):

@@ -18,9 +18,9 @@ from ko_tui.backend.commands.query import Live
 from ko_tui.cli.command_parser import parse_command
 from ko_tui.cli.entry import main
 from ko_tui.cli.parser import parse_screen_args
-from ko_tui.command_line.global_options import find_command
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.ovn import DEMO
+from ko_tui.syntax.global_options import find_command
 from tests.support.folders import ROOT
 
 # tests/thorough/cli/test_reference.py parses the examples of the generated reference.

@@ -22,9 +22,9 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.query import Live, Query, Result
 from ko_tui.backend.model.unread import read_or
 from ko_tui.cli.command_parser import parse_command
-from ko_tui.command_line.global_options import find_command
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.ovn.ovsdb.database import Database
+from ko_tui.syntax.global_options import find_command
 from tests.support.lab.handle import ApiOnlyLab
 from tests.support.lab.places import run
 

@@ -2,7 +2,7 @@
 
 import re
 
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 
 _KUBECTL_VERBS = (
     "annotate|api-resources|apply|attach|auth|cordon|cp|create|debug|delete|describe|drain|edit|events|exec|expose|"

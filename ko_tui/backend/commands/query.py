@@ -29,7 +29,7 @@ parts; ``whois`` is a short example of each.
 ``render/page.py``. Options that only change the output, such as ``--all`` or ``--csv``, are ordinary fields, which the
 renderer reads from ``query``.
 
-**3. An entry in** ``command_line.queries.QUERIES``. That puts it on the command line and the ``:`` line, and with
+**3. An entry in** ``command_list.QUERIES``. That puts it on the command line and the ``:`` line, and with
 ``tools=(ToolSpec("What it answers."),)`` into MCP. It also has the group and the examples for the help.
 
 The type of a field decides how it is parsed, so its names must be imported at run time:
@@ -82,7 +82,7 @@ from ko_tui.backend.model.crashes import (
     without_repeated_crashes,
 )
 from ko_tui.backend.model.finding import PASSED, Finding, Severity
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.errors import ConflictingOptionsError, KoError, NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.texts.i18n import ENGLISH, N_, Phrase, for_shell, tr
 from ko_tui.util.input_text import text_lines

@@ -15,11 +15,11 @@ from ko_tui.cli.mcp.option_hints import adapt_hints, option_equivalents
 from ko_tui.cli.mcp.shared_session import SharedSession
 from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten
 from ko_tui.cli.mcp.tools import DEFAULT_ANSWER, MAX_ANSWER, McpTool, find_tool
-from ko_tui.command_line.query_loader import load_renderer
 from ko_tui.errors import KoError
 from ko_tui.render.blocks import block_lines
 from ko_tui.render.lines import plain
 from ko_tui.render.page import Page
+from ko_tui.syntax.query_loader import load_renderer
 from ko_tui.texts.i18n import set_cluster_flags
 
 ENVELOPE = 30  # characters around the data

@@ -5,8 +5,8 @@ from typing import Any
 
 from ko_tui.backend.commands.query_fields import query_fields
 from ko_tui.cli.mcp.tools import TOOLS, McpTool
-from ko_tui.command_line.global_options import LARGE
-from ko_tui.command_line.query_loader import load_query
+from ko_tui.syntax.global_options import LARGE
+from ko_tui.syntax.query_loader import load_query
 from ko_tui.util.regex import regex
 
 _VERBATIM = ("objects", "commands")

@@ -8,9 +8,9 @@ from ko_tui.backend.commands.query import Query, Result, Write
 from ko_tui.backend.commands.query_fields import QueryField, query_fields
 from ko_tui.cli.mcp.schema import result_properties
 from ko_tui.cli.mcp.shorten import MAX_TEXT
-from ko_tui.command_line.queries import QUERIES, CommandEntry, ToolSpec
-from ko_tui.command_line.query_loader import load_query
+from ko_tui.command_list import QUERIES, CommandEntry, ToolSpec
 from ko_tui.errors import UsageError
+from ko_tui.syntax.query_loader import load_query
 from ko_tui.texts.i18n import tr
 
 DEFAULT_ANSWER = 2_000  # characters

@@ -10,7 +10,6 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.sent_writes import reporting_writes
 from ko_tui.backend.access.cluster.tool_calls import ToolCall, prepare_call
 from ko_tui.backend.commands.ko.tools.run import run_tool
-from ko_tui.command_line.plugin_aliases import expand_alias
 from ko_tui.errors import KoError, UsageError
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import BLANK, Line
@@ -20,6 +19,7 @@ from ko_tui.screens.frame.confirmation import confirm_change
 from ko_tui.screens.frame.pacing import busy_seconds
 from ko_tui.screens.frame.prompt.words import PROGRAM_PREFIX
 from ko_tui.screens.frame.text import line_count_text
+from ko_tui.syntax.plugin_aliases import expand_alias
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 lazy from ko_tui.backend.access.cluster.connection import Cluster

@@ -16,8 +16,8 @@ from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.shortcuts import Shortcut
 lazy from ko_tui.backend.access.cluster.connection import Cluster
 lazy from ko_tui.backend.access.source import Cancel
-lazy from ko_tui.command_line.query_parser import ParsedCommand
 lazy from ko_tui.screens.frame.links import ObjectLookup
+lazy from ko_tui.syntax.query_parser import ParsedCommand
 
 STREAM_SECONDS = 1.0
 

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.render.folding import packed
 from ko_tui.render.lines import Line, padded
 from ko_tui.screens.frame.content import ContentScreen

@@ -8,7 +8,6 @@ from textual.widget import Widget
 
 from ko_tui.backend.commands.changes.query import Changes, ChangesResult
 from ko_tui.backend.commands.query import to_json
-from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.render.changes import detail_lines
 from ko_tui.render.columns import Column
 from ko_tui.render.database_log import log_caveats, moment_text
@@ -17,6 +16,7 @@ from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import TableScreen, filter_command
 from ko_tui.screens.frame.timeline import TimeLine
+from ko_tui.syntax.query_parser import CommandLineParser
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import json_text

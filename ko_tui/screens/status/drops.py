@@ -11,7 +11,6 @@ from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
 from ko_tui.backend.commands.drops.details import trace_form_line
 from ko_tui.backend.commands.drops.query import Drops, DropsResult
 from ko_tui.backend.commands.query import Result, to_json
-from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import age_text, drop_lines, drop_tone, top_rule, uncounted_text
 from ko_tui.render.flows.traffic import rate_text
@@ -24,6 +23,7 @@ from ko_tui.screens.frame.object_menu import logs_action, object_row
 from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
+from ko_tui.syntax.query_parser import CommandLineParser
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets import bars

@@ -13,7 +13,6 @@ from ko_tui.backend.model.names.lookup import find_nic
 from ko_tui.backend.model.names.trace_names import trace_names
 from ko_tui.backend.model.packets.capture import CaptureRequest, capture, check_filter
 from ko_tui.backend.model.unread import read_or
-from ko_tui.command_line.query_parser import CommandLineParser
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.ko.tcpdump import packet_details, trace_line
@@ -24,6 +23,7 @@ from ko_tui.screens.frame.prompt.command_routes import qualified
 from ko_tui.screens.frame.prompt.file_names import complete_path, expand_home
 from ko_tui.screens.frame.prompt.words import split_words
 from ko_tui.screens.tcpdump.packet_list import PacketList, highlight_packet
+from ko_tui.syntax.query_parser import CommandLineParser
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.files import check_free
 from ko_tui.util.prefixes import common_prefix

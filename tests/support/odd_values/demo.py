@@ -16,9 +16,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.snapshot.source import demo_path, open_snapshot
 from ko_tui.backend.commands.query import Query, Result, to_json
 from ko_tui.cli.command_parser import parse_command
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_loader import load_renderer
+from ko_tui.command_list import QUERIES
 from ko_tui.render.page import Block, Page
+from ko_tui.syntax.query_loader import load_renderer
 from tests.support.odd_values.edits import Edit, FieldPath, object_edits, row_edits
 
 MAX_ROWS = 100  # that one edit changes

@@ -27,12 +27,12 @@ from ko_tui.backend.commands.query_fields import query_fields
 from ko_tui.cli.entry import main
 from ko_tui.cli.frontend import TerminalFrontend
 from ko_tui.cli.parser import parse_screen_args
-from ko_tui.command_line.global_options import COMMON_OPTIONS, GlobalOption
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_loader import load_query
-from ko_tui.command_line.query_parser import CommandLineParser, ParsedCommand
+from ko_tui.command_list import QUERIES
 from ko_tui.errors import KoError, UsageError
 from ko_tui.screens.frame.prompt.command_routes import find_route
+from ko_tui.syntax.global_options import COMMON_OPTIONS, GlobalOption
+from ko_tui.syntax.query_loader import load_query
+from ko_tui.syntax.query_parser import CommandLineParser, ParsedCommand
 from tests.support.folders import FIXTURES
 from tests.support.holes import HOLE
 from tests.support.saved import ON_MODEL

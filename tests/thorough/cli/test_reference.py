@@ -10,7 +10,7 @@ from rich.cells import cell_len
 from docs import reference
 from ko_tui.cli.command_parser import CommandParser, parse_command
 from ko_tui.cli.help import overview
-from ko_tui.command_line.queries import QUERIES, Group
+from ko_tui.command_list import QUERIES, Group
 from ko_tui.texts.i18n import set_language, tr
 from tests.support.folders import ROOT
 

@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.cli.entry import main
 from ko_tui.cli.mcp.tools import TOOLS
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.screens.registry import every_command
 from tests.support.folders import ROOT
 
@@ -16,7 +16,7 @@ OFFER = re.compile(
     rf"(?<!kubectl )(?:ko-tui(?: --demo)? |(?<!`)`:?|(?<![\w:/}}\]]):)(?:{NAMES})(?![\w.(-])"
     r"|what[-_]if|--at\b|--effects|[` ]:at\b"
 )
-MAY_NAME_THEM = ("command_line/removed.py",)
+MAY_NAME_THEM = ("syntax/removed.py",)
 
 
 @pytest.mark.parametrize(

@@ -12,12 +12,12 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.model.names.lookup import NotTraceableError
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_loader import load_renderer
+from ko_tui.command_list import QUERIES
 from ko_tui.errors import KoError
 from ko_tui.render.blocks import block_lines
 from ko_tui.render.lines import plain
 from ko_tui.render.page import Page
+from ko_tui.syntax.query_loader import load_renderer
 from ko_tui.texts.i18n import set_cluster_flags
 from tests.support.changed_rows import ChangedCluster
 from tests.support.folders import ROOT

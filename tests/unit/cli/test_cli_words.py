@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.cli.crash import report_crash
 from ko_tui.cli.entry import main
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.util.crash_log import MAX_LOG_BYTES
 
 

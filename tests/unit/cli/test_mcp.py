@@ -12,9 +12,9 @@ from ko_tui.cli.mcp.call import call_tool
 from ko_tui.cli.mcp.shared_session import SharedSession
 from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten
 from ko_tui.cli.mcp.tools import TOOLS
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_loader import load_query
+from ko_tui.command_list import QUERIES
 from ko_tui.errors import UsageError
+from ko_tui.syntax.query_loader import load_query
 from ko_tui.util.escaping import json_text
 from tests.support.mcp_arguments import API
 from tests.support.saved import MODEL_FILE

@@ -3,10 +3,10 @@
 import pytest
 
 from ko_tui.cli.entry import main
-from ko_tui.command_line.global_options import find_command
-from ko_tui.command_line.plugin_aliases import expand_alias
-from ko_tui.command_line.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.errors import UsageError
+from ko_tui.syntax.global_options import find_command
+from ko_tui.syntax.plugin_aliases import expand_alias
+from ko_tui.syntax.query_parser import CommandLineParser, ParsedCommand
 
 
 def parse(words: list[str]) -> ParsedCommand:

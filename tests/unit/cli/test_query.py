@@ -25,10 +25,10 @@ from ko_tui.backend.commands.query import (
     option,
     to_json,
 )
-from ko_tui.command_line.query_parser import ArgumentsError, CommandLineParser, QueryParser
 from ko_tui.errors import NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.render.lines import Line
 from ko_tui.screens.frame.prompt.inline_query import LineCollector, run_inline
+from ko_tui.syntax.query_parser import ArgumentsError, CommandLineParser, QueryParser
 from ko_tui.texts.i18n import Phrase
 from tests.support.saved import MODEL_FILE
 

@@ -4,7 +4,7 @@ import pytest
 
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.snapshot.saved_lists import LIST_COMMANDS
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.screens.frame.prompt.advice import screen_advice
 
 

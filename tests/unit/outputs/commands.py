@@ -1,7 +1,7 @@
 """The command lines whose output on the demo is recorded. Each runs in the project's root folder."""
 
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_loader import load_query
+from ko_tui.command_list import QUERIES
+from ko_tui.syntax.query_loader import load_query
 
 WITH_JSON = {
     "trace-delivered": "trace default/client default/server icmp",

@@ -7,8 +7,7 @@ import pytest
 from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.commands.query import check_query
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_parser import CommandLineParser, ParsedCommand
+from ko_tui.command_list import QUERIES
 from ko_tui.config import setting_docs
 from ko_tui.errors import UsageError
 from ko_tui.screens.frame.prompt.advice import screen_advice
@@ -17,6 +16,7 @@ from ko_tui.screens.frame.prompt.session_options import check_session_options
 from ko_tui.screens.frame.prompt.words import split_command, split_words
 from ko_tui.screens.pods.filter import parse_pod_filter, row_pattern
 from ko_tui.screens.registry import every_command
+from ko_tui.syntax.query_parser import CommandLineParser, ParsedCommand
 from ko_tui.texts.i18n import english, set_command_style, tr
 from ko_tui.util.filters import read_filter
 from ko_tui.widgets.commands import SCREEN_MODES

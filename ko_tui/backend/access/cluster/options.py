@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.guard.modes import Mode
 from ko_tui.backend.access.kube.overrides import Overrides
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.errors import ConflictingOptionsError, UsageError
 from ko_tui.texts.i18n import tr
 from ko_tui.util.durations import parse_duration

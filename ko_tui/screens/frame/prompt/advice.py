@@ -2,7 +2,7 @@
 
 import re
 
-from ko_tui.command_line.queries import QUERIES
+from ko_tui.command_list import QUERIES
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 lazy from ko_tui.backend.access.cluster.options import SessionOptions

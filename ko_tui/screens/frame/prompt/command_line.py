@@ -12,11 +12,7 @@ from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.commands.explain.terms import is_term
 from ko_tui.backend.commands.query import Frontend, Write
 from ko_tui.backend.model.names.application_errors import error_target
-from ko_tui.command_line.global_options import COMMON_OPTIONS
-from ko_tui.command_line.plugin_aliases import expand_alias
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_parser import CommandLineParser, ParsedCommand
-from ko_tui.command_line.removed import refuse_removed
+from ko_tui.command_list import QUERIES
 from ko_tui.errors import UsageError
 from ko_tui.render.folding import FRAME
 from ko_tui.screens.frame.prompt.advice import needs_shell
@@ -25,6 +21,10 @@ from ko_tui.screens.frame.prompt.inline_query import help_lines
 from ko_tui.screens.frame.prompt.session_options import check_session_options, session_options_in
 from ko_tui.screens.frame.prompt.words import PROGRAM_PREFIX, split_filter, split_words
 from ko_tui.screens.registry import every_command, make_screen
+from ko_tui.syntax.global_options import COMMON_OPTIONS
+from ko_tui.syntax.plugin_aliases import expand_alias
+from ko_tui.syntax.query_parser import CommandLineParser, ParsedCommand
+from ko_tui.syntax.removed import refuse_removed
 from ko_tui.texts.i18n import for_shell, tr
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import KINDS_BY_NAME, Command

@@ -14,12 +14,12 @@ from ko_tui.backend.model.names.syntax import (
     kinds_named,
     parse_resource,
 )
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_parser import listing_command
+from ko_tui.command_list import QUERIES
 from ko_tui.ovn.packet import is_address, split_port
+from ko_tui.syntax.query_parser import listing_command
 from ko_tui.widgets.commands import ALL_NAMESPACES, EVERYWHERE, FORM_WORDS, Command
 lazy from ko_tui.backend.paths.trace.request import connection_words
-lazy from ko_tui.command_line.query_parser import ParsedCommand
+lazy from ko_tui.syntax.query_parser import ParsedCommand
 
 Route = tuple[str, str] | None
 """A mode, and the text for ``apply_args`` of its screen."""

@@ -6,9 +6,7 @@ from functools import partial
 from ko_tui.backend.access.cluster.tool_calls import TOOLS
 from ko_tui.backend.commands.query_fields import query_fields
 from ko_tui.backend.paths.trace.request import SETTINGS
-from ko_tui.command_line.global_options import COMMON_OPTIONS
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_parser import CommandLineParser
+from ko_tui.command_list import QUERIES
 from ko_tui.ovn.explain.glossary import TOPICS, term_names
 from ko_tui.screens.console.completion import Suggestion, complete_tool_call
 from ko_tui.screens.frame.prompt.advice import needs_shell
@@ -17,6 +15,8 @@ from ko_tui.screens.frame.prompt.completion_names import request_names
 from ko_tui.screens.frame.prompt.file_names import complete_path
 from ko_tui.screens.registry import commands_here
 from ko_tui.screens.trace.fields import BY_NAME
+from ko_tui.syntax.global_options import COMMON_OPTIONS
+from ko_tui.syntax.query_parser import CommandLineParser
 from ko_tui.texts.catalog import read_texts
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex

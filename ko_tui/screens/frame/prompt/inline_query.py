@@ -11,16 +11,16 @@ from ko_tui.backend.access.session import read_only_view
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend, Result
 from ko_tui.backend.commands.report_result import ReportResult
-from ko_tui.command_line.global_options import NAMESPACE_OPTIONS, add_global_options, optional_options
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_loader import load_query, load_renderer
-from ko_tui.command_line.query_parser import ParsedCommand, QueryParser
+from ko_tui.command_list import QUERIES
 from ko_tui.errors import KoError
 from ko_tui.render.blocks import block_lines, verbatim_lines
 from ko_tui.render.formats import structured_text
 from ko_tui.render.help_formatter import HelpFormatter, fold_help
 from ko_tui.render.lines import Line
 from ko_tui.render.page import Page
+from ko_tui.syntax.global_options import NAMESPACE_OPTIONS, add_global_options, optional_options
+from ko_tui.syntax.query_loader import load_query, load_renderer
+from ko_tui.syntax.query_parser import ParsedCommand, QueryParser
 from ko_tui.texts.i18n import tr
 
 MAX_STREAM_LINES = 2000

@@ -10,8 +10,8 @@ from ko_tui.backend.access.session import read_only_view
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.request import connection_words
-from ko_tui.command_line.query_parser import ParsedCommand
 from ko_tui.screens.frame.prompt.command_routes import qualified
+from ko_tui.syntax.query_parser import ParsedCommand
 from ko_tui.widgets.commands import FORM_WORDS
 
 

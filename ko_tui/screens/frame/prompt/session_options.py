@@ -3,11 +3,11 @@
 from msgspec.structs import asdict
 
 from ko_tui.backend.access.cluster.options import session_options
-from ko_tui.command_line.global_options import COMMON_OPTIONS, NAMESPACE_OPTIONS, GlobalOption
 from ko_tui.errors import UsageError
+from ko_tui.syntax.global_options import COMMON_OPTIONS, NAMESPACE_OPTIONS, GlobalOption
 from ko_tui.texts.i18n import current_language, tr
 lazy from ko_tui.backend.access.cluster.connection import Cluster
-lazy from ko_tui.command_line.query_parser import ParsedCommand
+lazy from ko_tui.syntax.query_parser import ParsedCommand
 
 
 def session_options_in(command: ParsedCommand) -> list[GlobalOption]:

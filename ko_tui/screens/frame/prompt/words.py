@@ -3,8 +3,8 @@
 import re
 import shlex
 
-from ko_tui.command_line.global_options import find_command
 from ko_tui.screens.frame.prompt.file_names import expand_home
+from ko_tui.syntax.global_options import find_command
 from ko_tui.util.concealed import conceal
 from ko_tui.util.regex import regex
 

@@ -13,16 +13,16 @@ from ko_tui.backend.commands.ko.tools.query import RunTool
 from ko_tui.backend.commands.query import Frontend, Query, Result, query_words
 from ko_tui.backend.commands.query_fields import QueryField, given_fields, query_fields
 from ko_tui.backend.model.names.syntax import WORKLOADS, kind_of
-from ko_tui.command_line.global_options import (
+from ko_tui.command_list import QUERIES
+from ko_tui.errors import UsageError
+from ko_tui.render.help_formatter import HelpFormatter
+from ko_tui.syntax.global_options import (
     COMMON_OPTIONS,
     add_global_options,
     find_command,
     optional_options,
 )
-from ko_tui.command_line.queries import QUERIES
-from ko_tui.command_line.query_loader import load_query
-from ko_tui.errors import UsageError
-from ko_tui.render.help_formatter import HelpFormatter
+from ko_tui.syntax.query_loader import load_query
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.arguments import ARGUMENTS, OUTPUT, GroupedParser
 from ko_tui.util.suggestions import did_you_mean, most_similar

@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from itertools import takewhile
 
-from ko_tui.command_line.global_options import find_command
 from ko_tui.errors import UsageError
+from ko_tui.syntax.global_options import find_command
 from ko_tui.texts.i18n import N_, tr
 
 _CHANGES = N_("To list what changed: ko-tui changes")

@@ -1,11 +1,11 @@
-"""Import the query and the renderer that an entry of ``queries.QUERIES`` names."""
+"""Import the query and the renderer that an entry of ``command_list.QUERIES`` names."""
 
 from collections.abc import Callable, Iterable
 from pkgutil import resolve_name
 from typing import Any
 
 lazy from ko_tui.backend.commands.query import Query, Result
-lazy from ko_tui.command_line.queries import CommandEntry
+lazy from ko_tui.command_list import CommandEntry
 lazy from ko_tui.render.page import Block, Page
 
 

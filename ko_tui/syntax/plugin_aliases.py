@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import NamedTuple
 
-from ko_tui.command_line.global_options import COMMON_OPTIONS, in_long_form, select_options, without_options
-from ko_tui.command_line.plugin_targets import capture_words, inspect_words, trace_words
 from ko_tui.errors import UsageError
+from ko_tui.syntax.global_options import COMMON_OPTIONS, in_long_form, select_options, without_options
+from ko_tui.syntax.plugin_targets import capture_words, inspect_words, trace_words
 from ko_tui.texts.i18n import tr
 
 
