@@ -4,7 +4,8 @@ from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.finding import Finding, Severity, is_consequence
+from ko_tui.backend.model.finding import Finding, is_consequence
+from ko_tui.backend.model.severity import Severity
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, Tone, padded

@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.model.facts.logged_errors import quoted
-from ko_tui.backend.model.finding import RANK
+from ko_tui.backend.model.severity import RANK
 from ko_tui.backend.network.messages.collect import ObjectMessage, ReadSource
 from ko_tui.backend.network.object_view import ObjectView
 from ko_tui.backend.network.settings.fields import FieldEffect, Setting

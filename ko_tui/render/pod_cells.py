@@ -7,8 +7,8 @@ from rich.cells import cell_len
 
 from ko_tui.backend.commands.pod_states.cells import PORT_UP, Cell, PodCells
 from ko_tui.backend.commands.pod_states.row_state import RowState
-from ko_tui.backend.model.finding import PASSED, Severity
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.severity import PASSED, Severity
 from ko_tui.render.endpoint import labelled, state_piece
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, Tone, short_count

@@ -6,7 +6,8 @@ from rich.cells import cell_len
 
 from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
 from ko_tui.backend.commands.pods.groups import GROUP_FIELDS
-from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import PASSED, RANK, Severity
 from ko_tui.render.endpoint import state_piece
 from ko_tui.render.lines import Line, Piece, Tone, padded, plain, text_lines
 from ko_tui.render.page import Block, Page

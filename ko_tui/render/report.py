@@ -3,12 +3,13 @@
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 
-from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.connections import STEP_NAMES
-from ko_tui.backend.model.finding import NOTES, PASSED, Finding, Severity, causes_first, is_consequence
+from ko_tui.backend.model.finding import Finding, causes_first, is_consequence
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.severity import NOTES, PASSED, Severity
+from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, padded, table_lines
@@ -70,7 +71,7 @@ def _objects_by_result(checks: Iterable[Finding]) -> dict[Finding, list[str]]:
     objects: dict[Finding, list[str]] = {}
     for check in checks:
         facts = check.facts if is_consequence(check) or "outcome" in check.facts else {}
-        objects.setdefault(replace(check, object="", facts=facts), []).append(check.object)
+        objects.setdefault(untyped_replace(check, object="", facts=facts), []).append(check.object)
     return objects
 
 
@@ -117,7 +118,7 @@ def _record_lines(step: Finding) -> list[Line]:
 def _as_row(step: Finding) -> Finding:
     if step.key != "pod.unverified":
         return step
-    return Finding(Severity.SKIPPED, step.key, tr(STEP_NAMES[step.facts["target"]]), step.evidence)
+    return untyped_finding(Severity.SKIPPED, step.key, tr(STEP_NAMES[step.facts["target"]]), step.evidence)
 
 
 def _check_lines(check: Finding, width: int, location: str) -> list[Line]:

@@ -17,9 +17,11 @@ from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.commands.why.sources import SourcesResult
 from ko_tui.backend.commands.why.workloads import WORKLOAD_PODS
 from ko_tui.backend.model.advice import own_command
-from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import in_brief, is_of_problem
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.severity import PASSED, RANK, Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.object_view import ObjectView
 from ko_tui.backend.network.ports.subject import PortProblem
@@ -143,7 +145,7 @@ def _with_setup_folded(result: ReportResult) -> ReportResult:
         node=setup[0].evidence,
     )
     others = (step for step in result.checks if step not in setup)
-    return replace(result, checks=[Finding(Severity.OK, "pod.setup", tr("Setup"), text), *others])
+    return replace(result, checks=[untyped_finding(Severity.OK, "pod.setup", tr("Setup"), text), *others])
 
 
 def _with_done_steps_folded(result: ReportResult) -> ReportResult:
@@ -153,7 +155,8 @@ def _with_done_steps_folded(result: ReportResult) -> ReportResult:
         return result
     text = tr("the first {count} steps of its setup on {node}", count=len(done), node=done[0].evidence)
     return replace(
-        result, checks=[Finding(Severity.OK, "pod.setup", tr("Done"), text), *result.checks[len(done) :]]
+        result,
+        checks=[untyped_finding(Severity.OK, "pod.setup", tr("Done"), text), *result.checks[len(done) :]],
     )
 
 

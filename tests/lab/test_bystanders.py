@@ -6,7 +6,6 @@ from contextlib import ExitStack
 
 import pytest
 
-from ko_tui.backend.model.finding import NEW_SINCE
 from ko_tui.util.escaping import utc_time
 from tests.support.generated_faults.bystanders import BYSTANDERS, STOPPED_CONTROLLER, judge
 from tests.support.generated_faults.databases import northbound
@@ -41,4 +40,4 @@ def test_a_write_by_hand_has_its_own_time_and_no_other_cause(lab: ConnectedLab) 
         findings = run_json(lab, "status").document["findings"]
     (facts,) = (finding["facts"] for finding in findings if finding["key"] == "drift.subnet")
     assert "caused_by" not in facts
-    assert facts[NEW_SINCE] == facts["since"] < write["time"]
+    assert facts["new_since"] == facts["since"] < write["time"]

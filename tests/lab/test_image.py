@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import ExecError, ProgramStartError
 from ko_tui.backend.commands.ko.env_check import check_node
 from ko_tui.backend.model.facts.routes import route_to
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.severity import Severity
 from tests.lab.sessions import opened_session
 from tests.support.lab.running import RunningLab
 from tests.support.lab.topology import WORKER

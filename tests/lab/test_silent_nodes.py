@@ -26,7 +26,8 @@ from ko_tui.backend.commands.snapshot import save
 from ko_tui.backend.commands.status import collect
 from ko_tui.backend.commands.status.schedule import MAX_NODES
 from ko_tui.backend.commands.status.subjects import StatusScope
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
 from tests.integration.source_lab import opened
 from tests.lab.command_line import CommandLine
 from tests.support.lab.api.runtime import Runtime, Sandbox

@@ -27,9 +27,9 @@ from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.overview import table_commands
 from ko_tui.backend.model.checks import check_all
 from ko_tui.backend.model.facts import clock as cluster_clock
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane import translation
 from ko_tui.backend.network.control_plane.controller import CONTROLLER, controller_leases
 from ko_tui.backend.network.control_plane.failed_pods import all_failed_pods

@@ -26,7 +26,7 @@ from ko_tui.backend.commands.temporary.journal import (
     save,
 )
 from ko_tui.backend.commands.temporary.manifests import MANAGED_BY_LABEL, MANAGER
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.severity import Severity
 from ko_tui.cli.entry import main
 from tests.integration.e2e.terminal import PROGRAM, Terminal
 from tests.support.lab.api.identity import User

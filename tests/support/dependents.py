@@ -19,10 +19,10 @@ from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.errors import KoError

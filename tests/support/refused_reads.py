@@ -23,7 +23,7 @@ from ko_tui.backend.commands.status.query import Status, StatusResult
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.errors import KoError
 from ko_tui.render.status.cluster_rows import signed_nodes

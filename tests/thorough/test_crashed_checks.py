@@ -14,7 +14,8 @@ from ko_tui.backend.commands.status import rules as status_rules
 from ko_tui.backend.commands.status.overview import read_overview
 from ko_tui.backend.commands.why.sources import SourcesResult
 from ko_tui.backend.model.crashes import CRASHED, Crash, run_check
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.diagnosis import places
 from ko_tui.backend.paths.diagnosis.places import Place
 from ko_tui.errors import ClusterError

@@ -81,7 +81,9 @@ from ko_tui.backend.model.crashes import (
     collecting_crashes,
     without_repeated_crashes,
 )
-from ko_tui.backend.model.finding import PASSED, Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import PASSED, Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.command_list import QUERIES
 from ko_tui.errors import ConflictingOptionsError, KoError, NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.texts.i18n import ENGLISH, N_, Phrase, for_shell, tr
@@ -483,7 +485,7 @@ def _with_crashes[R: Result](result: R, crashes: Sequence[Crash], frontend: Fron
 
 def _with_file_warnings[R: Result](result: R, info: SourceInfo) -> R:
     """Return a result with a finding for each warning about the database file that it comes from."""
-    findings = [Finding(Severity.WARNING, warning.key, warning.text) for warning in info.warnings]
+    findings = [untyped_finding(Severity.WARNING, warning.key, warning.text) for warning in info.warnings]
     return replace(result, findings=[*result.findings, *findings]) if findings else result
 
 

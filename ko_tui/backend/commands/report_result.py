@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 
 from ko_tui.backend.commands.query import Result
-from ko_tui.backend.model.finding import PASSED, Finding, Report, Severity
+from ko_tui.backend.model.finding import Finding, Report
+from ko_tui.backend.model.severity import PASSED, Severity
 
 
 class ReportResult(Result, frozen=True):

@@ -13,11 +13,11 @@ from ko_tui.backend.access.progress import check_cancelled, counted, current_can
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.causes import first_causes
 from ko_tui.backend.model.crashes import Crash, report_crashes, run_check
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Check, ObservedLoss, Problem, Subject
 from ko_tui.backend.model.reviews import reviewed
 from ko_tui.backend.model.settling import OVERDUE_DELAYS, WAITS, lasting
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import SkippedError, UnreadError
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_

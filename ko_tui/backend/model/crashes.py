@@ -7,9 +7,11 @@ from concurrent.futures import CancelledError
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
 from ko_tui.errors import KoError
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 from ko_tui.util.crash_log import append_traceback, crash_log_path
 
 CRASHED = "check.crashed"
@@ -18,12 +20,27 @@ _lock = threading.Lock()
 _reports: dict[tuple[str, str], str] = {}  # the path, by the type and the place of the exception
 
 
-class Crash(Finding, frozen=True):
-    """The finding, of severity UNKNOWN, for a check that raised. It is equal for all that failed in the same line.
+class Crashed(Fault, frozen=True):
+    """A check raised. Only the ``report`` has the message of the exception, which may contain secrets."""
 
-    Its facts are the type of the ``error``, its ``place``, and the path of the ``report``, or "" if none could be
-    written. Only the report has the message of the exception, which may contain secrets.
-    """
+    key = "check.crashed"
+    severity = Severity.UNKNOWN
+    title = N_("A check crashed; see {report}")
+    evidence = N_("{error} in {place}")
+    impact = N_("Its result is unknown.")
+    advice = N_("This is a bug in ko-tui. Please report it with that file.")
+    error: str
+    place: str
+    report: str
+
+
+class CrashedWithoutReport(Crashed, frozen=True):
+    title = N_("A check crashed, and its report could not be written")
+    advice = N_("This is a bug in ko-tui. Please report it with this message.")
+
+
+class Crash(Finding, frozen=True):
+    """The finding for a check that raised. It is equal for all that failed in the same line."""
 
     __hash__ = Finding.__hash__
 
@@ -77,17 +94,7 @@ def _record(error: Exception) -> Crash:
         if (name, place) not in _reports:
             _reports[name, place] = _write_report(error)
         report = _reports[name, place]
-    if report:
-        title = tr("A check crashed; see {report}", report=report)
-        advice = tr("This is a bug in ko-tui. Please report it with that file.")
-    else:
-        title = tr("A check crashed, and its report could not be written")
-        advice = tr("This is a bug in ko-tui. Please report it with this message.")
-    facts = {"error": name, "place": place, "report": report}
-    evidence = tr("{error} in {place}", **facts)
-    crash = Crash(
-        Severity.UNKNOWN, CRASHED, title, evidence, tr("Its result is unknown."), advice, facts=facts
-    )
+    crash = Crash.of(Crashed(name, place, report) if report else CrashedWithoutReport(name, place, report))
     report_crashes([crash])
     return crash
 

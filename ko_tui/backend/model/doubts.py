@@ -11,8 +11,10 @@ from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.access.source import ALTERED_MATCH
 from ko_tui.backend.model.crashes import CRASHED
 from ko_tui.backend.model.facts.northd import NORTHD_STATUS
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.output.northd_status import parse_northd
 from ko_tui.texts.i18n import N_, tr
@@ -28,12 +30,14 @@ def doubts(cluster: Cluster) -> list[Finding]:
     reasons += getattr(cluster.source, "saved_doubts", ())
     advice = tr("Check ovn-central: ko-tui status")
     altered = [
-        Finding(Severity.UNKNOWN, STALE, warning.text, next_step=tr("Use the snapshot that is not redacted."))
+        untyped_finding(
+            Severity.UNKNOWN, STALE, warning.text, next_step=tr("Use the snapshot that is not redacted.")
+        )
         for warning in cluster.source.info.warnings
         if warning.key == ALTERED_MATCH
     ]
     return altered + [
-        Finding(Severity.UNKNOWN, STALE, reason, next_step=advice)
+        untyped_finding(Severity.UNKNOWN, STALE, reason, next_step=advice)
         for reason in dict.fromkeys(reasons)
         if reason
     ]

@@ -11,9 +11,11 @@ from ko_tui.backend.access.guard.tables import POLICY_TEST
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import CLUSTER_ROLE_BINDINGS, PODS, Cancel, NotInProfileError
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import permission_fact
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import ClusterError
 from ko_tui.texts.i18n import N_, tr
 
@@ -42,10 +44,12 @@ def policy_findings(tests: Sequence[Enforcement], command: str) -> list[Finding]
     if any(test.enforced is False for test in tests):
         title = tr("Read-only access is not enforced: this user can run commands as root on the nodes.")
         return [
-            Finding(Severity.CRITICAL, "preflight.no_policy", title, next_step=tr(INSTALL, command=command))
+            untyped_finding(
+                Severity.CRITICAL, "preflight.no_policy", title, next_step=tr(INSTALL, command=command)
+            )
         ]
     if any(test.is_outdated for test in tests):
-        outdated = Finding(
+        outdated = untyped_finding(
             Severity.WARNING,
             "preflight.outdated_policy",
             tr("The admission policy is from another version of ko-tui."),

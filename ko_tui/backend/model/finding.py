@@ -2,85 +2,165 @@
 
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from enum import StrEnum
-from typing import Any
+from typing import Any, ClassVar, Self
 
 from msgspec import Struct, field
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
+from ko_tui.backend.model.fault import Category, Fault
+from ko_tui.backend.model.severity import NOTES, RANK, Severity
+from ko_tui.backend.model.traits import Trait
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import Phrase, ShellCommand, join, plural, tr
 from ko_tui.util.escaping import utc_time
 
-
-class Severity(StrEnum):
-    """How serious a finding is, from the most to the least."""
-
-    CRITICAL = "critical"
-    WARNING = "warning"
-    UNKNOWN = "unknown"  # the check ran, but its facts could not be read
-    INFO = "info"
-    SKIPPED = "skipped"  # the check did not run; the evidence gives the reason
-    OK = "ok"
-
-
-RANK = {severity: rank for rank, severity in enumerate(Severity)}
-NOTES = (Severity.INFO, Severity.SKIPPED)
-PASSED = frozenset({Severity.OK, Severity.SKIPPED})
-NEW_SINCE = "new_since"  # the fact of a new finding: the earliest time at which it began, in RFC 3339
 NEW_SECONDS = 900
 
 
-class Finding(Struct, frozen=True):
-    """One result of a check or rule: what was seen, what effect it has, and what to do next.
+class Detail(Struct, frozen=True):
+    """What a later step has learnt about a finding, and is no part of its fault. Its fields are facts in JSON."""
 
-    Code decides by ``key``, ``severity``, ``facts`` and ``verdict``, and never by the texts. ``key`` is stable and
-    appears in JSON. ``object`` is the name of the node, pod or other object that the finding is about, or "".
-    ``facts`` holds plain values only, since they appear in JSON. ``cause`` is the object that a person would change.
-    ``verdict`` is the effect of the hop, if the finding decides what happens to a packet.
+    def added_to(self, facts: dict[str, object]) -> dict[str, object]:
+        """Return the facts of a finding with its own."""
+        return facts | asdict(self)
+
+
+class Finding(Struct, frozen=True):
+    """A fault in words: what was seen, what effect it has, and what to do next. Make one with :meth:`of`.
+
+    Code decides by ``fault``, ``details``, ``severity`` and ``verdict``, and never by the texts. Two findings report
+    the same if their faults are equal. ``object`` is the name of the node, pod or other object that the finding is
+    about, or "". ``cause`` is the object that a person would change. ``verdict`` is the effect of the hop, if the
+    finding decides what happens to a packet.
     """
 
+    fault: Fault
     severity: Severity
-    key: str
     title: str
     evidence: str = ""
     effect: str = ""
     next_step: str = ""
     object: str = ""
-    facts: Mapping[str, Any] = field(default_factory=dict)
     cause: ObjectRef | None = None
     verdict: Effect | None = None
+    details: tuple[Detail, ...] = ()
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("fault", "details")
+    also_in_json: ClassVar = (
+        "severity",
+        "key",
+        "title",
+        "evidence",
+        "effect",
+        "next_step",
+        "object",
+        "facts",
+    )
+
+    @classmethod
+    def of(cls, fault: Fault, *details: Detail) -> Self:
+        """Return the finding of a fault. That of a problem is made in ``findings.py``."""
+        title, evidence, effect, advice = map(fault.text, ("title", "evidence", "impact", "advice"))
+        return cls(
+            fault,
+            fault.severity,
+            title,
+            evidence,
+            effect,
+            advice,
+            fault.about,
+            fault.owner,
+            fault.packet_effect,
+            details,
+        )
+
+    @property
+    def key(self) -> str:
+        """The key of its fault, for output."""
+        return self.fault.key
+
+    @property
+    def facts(self) -> Mapping[str, Any]:
+        """The values of its fault and its details, for output."""
+        facts = self.fault.facts()
+        for detail in self.details:
+            facts = detail.added_to(facts)
+        return facts
+
+    def has(self, trait: Trait) -> bool:
+        """Return whether its fault has one of these traits."""
+        return bool(self.fault.traits & trait)
+
+    def detail[D: Detail](self, kind: type[D]) -> D | None:
+        """Return its last detail of a class, if it has one."""
+        return next((detail for detail in reversed(self.details) if isinstance(detail, kind)), None)
+
+    def having(self, *details: Detail) -> Self:
+        """Return it with more details."""
+        return replace(self, details=(*self.details, *details))
 
     def __hash__(self) -> int:
-        """Hash without ``facts`` and ``cause``, which are not hashable."""
+        """Hash without the fields of the fault and ``cause``, which need not be hashable."""
         return hash((self.key, self.object, self.title, self.evidence))
+
+
+class NotRead(Fault, frozen=True):
+    """Something could not be read. Each variant has this key."""
+
+    key = "unread"
+    severity = Severity.UNKNOWN
+
+
+class _NamedUnread(NotRead, frozen=True):
+    title: str
+    evidence: str
+    advice: str
+    about: str
+
+    def facts(self) -> dict[str, object]:
+        return plain_facts({"name": self.title, "why": self.evidence, "advice": self.advice})
 
 
 def unread(name: str, why: str, advice: str = "", *, about: str = "") -> Finding:
     """Return the finding, of severity UNKNOWN, that ``name`` could not be read."""
-    facts = plain_facts({"name": name, "why": why, "advice": advice})
-    return Finding(Severity.UNKNOWN, "unread", name, why, next_step=advice, object=about, facts=facts)
+    return Finding.of(_NamedUnread(name, why, advice, about))
+
+
+class CausedBy(Detail, frozen=True):
+    """The finding follows from another. The first cause has this ``category``, and is ``about`` this object."""
+
+    category: Category
+    about: str
+
+    @classmethod
+    def root(cls, finding: Finding) -> Self:
+        """Return the detail that the consequences of a finding have."""
+        return finding.detail(cls) or cls(finding.fault.category, finding.object)
+
+    def added_to(self, facts: dict[str, object]) -> dict[str, object]:
+        return facts | {"caused_by": self.category.name, "caused_by_object": self.about}
+
+
+class New(Detail, frozen=True):
+    """The finding is recent. This is the earliest time at which it began, in RFC 3339."""
+
+    new_since: str
 
 
 def caused_by(finding: Finding, root: Finding) -> Finding:
-    """Return a finding as a consequence of another. Its facts then have the key and the object of the first cause."""
-    first_cause = {
-        "caused_by": root.facts.get("caused_by", root.key),
-        "caused_by_object": root.facts.get("caused_by_object", root.object),
-    }
-    return replace(finding, facts={**finding.facts, **first_cause})
+    """Return a finding as a consequence of another."""
+    return finding.having(CausedBy.root(root))
 
 
 def is_consequence(finding: Finding) -> bool:
     """Return whether a finding follows from another; see :func:`caused_by`."""
-    return "caused_by" in finding.facts
+    return finding.detail(CausedBy) is not None
 
 
 def as_new(finding: Finding, since: float, now: float) -> Finding:
-    """Return a finding with the fact NEW_SINCE if it began less than NEW_SECONDS ago. Times are Unix times."""
-    is_new = since and now - since < NEW_SECONDS
-    return replace(finding, facts={**finding.facts, NEW_SINCE: utc_time(since)}) if is_new else finding
+    """Return a finding as :class:`New` if it began less than NEW_SECONDS ago. Times are Unix times."""
+    return finding.having(New(utc_time(since))) if since and now - since < NEW_SECONDS else finding
 
 
 def causes_first(findings: Sequence[Finding], order: Callable[[Finding], Any] | None = None) -> list[Finding]:
@@ -89,9 +169,9 @@ def causes_first(findings: Sequence[Finding], order: Callable[[Finding], Any] | 
     A root is as serious as the worst of them.
     """
     families = [[finding] for finding in findings if not is_consequence(finding)]
-    by_root = {(family[0].key, family[0].object): family for family in reversed(families)}
+    by_root = {CausedBy.root(family[0]): family for family in reversed(families)}
     for finding in sorted(filter(is_consequence, findings), key=lambda finding: RANK[finding.severity]):
-        family = by_root.get((finding.facts["caused_by"], finding.facts["caused_by_object"]))
+        family = by_root.get(CausedBy.root(finding))
         if family is None:
             families.append([finding])
             continue
@@ -99,7 +179,7 @@ def causes_first(findings: Sequence[Finding], order: Callable[[Finding], Any] | 
         if RANK[finding.severity] < RANK[family[0].severity]:
             family[0] = replace(family[0], severity=finding.severity)
     families.sort(key=lambda family: order(family[0]) if order else 0)
-    families.sort(key=lambda family: (RANK[family[0].severity], NEW_SINCE not in family[0].facts))
+    families.sort(key=lambda family: (RANK[family[0].severity], family[0].detail(New) is None))
     return [finding for family in families for finding in family]
 
 

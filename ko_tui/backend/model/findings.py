@@ -2,16 +2,16 @@
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import ClassVar
 
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.inventory import Inventory, describe_incomplete
 from ko_tui.backend.access.source import NotFoundError
-from ko_tui.backend.model.finding import Finding, Severity, caused_by, plain_facts
-from ko_tui.backend.model.packet_findings import SEVERITY_OF
+from ko_tui.backend.model.finding import Detail, Finding, caused_by, plain_facts
 from ko_tui.backend.model.problem import DaemonProblem, LoggedError, Problem
+from ko_tui.backend.model.severity import SEVERITY_OF, Severity
 from ko_tui.backend.model.unread import SkippedError, UnreadError, omitted_by_strict_mode
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import english, join, tr
@@ -21,6 +21,22 @@ MAX_NAMES = 10  # objects that one finding lists
 MAX_LOGS = 2  # that one finding quotes
 
 UP_TO_GUEST = "is_up_to_guest"  # the fact that settings inside a guest may make up for a problem
+
+
+class Merged(Detail, frozen=True):
+    """The ``problems`` that a finding reports; the first is its fault. Each finding of a problem has this detail."""
+
+    problems: tuple[Problem, ...]
+    count: int  # of their labels
+    objects: list[str]  # the names of their objects and nodes
+    of_group: Mapping[str, object]
+
+    def values(self, facts: dict[str, object]) -> dict[str, object]:
+        """Return the values for the texts, given those of the first problem."""
+        return {**facts, "count": self.count, "objects": self.objects, **self.of_group}
+
+    def added_to(self, facts: dict[str, object]) -> dict[str, object]:
+        return plain_facts(self.values(facts))
 
 
 def finding_of(problem: Problem, namespace: str) -> Finding:
@@ -51,7 +67,8 @@ def _merged(problems: Sequence[Problem], namespace: str, shown: str = "") -> Fin
     by_label = {problem.label: problem for problem in problems}
     objects = sorted({name for problem in problems for name in (problem.about, *problem.nodes)})
     of_group = first.merged_facts(problems)
-    facts = first.facts() | {"count": len(by_label), "objects": objects} | of_group
+    merged = Merged(tuple(problems), len(by_label), objects, of_group)
+    facts = merged.values(first.facts())
     is_many = len(by_label) > 1
     texts = (
         first.many if is_many and first.many else first.title,
@@ -68,15 +85,7 @@ def _merged(problems: Sequence[Problem], namespace: str, shown: str = "") -> Fin
             ]
         )
     finding = Finding(
-        first.severity,
-        first.key,
-        title,
-        evidence,
-        effect,
-        advice,
-        first.about,
-        plain_facts(facts),
-        first.owner,
+        first, first.severity, title, evidence, effect, advice, first.about, first.owner, details=(merged,)
     )
     return with_logged(
         finding, [each for each in _logged(problems) if (each.line or each.evidence) not in shown]
@@ -110,28 +119,24 @@ def _fill(template: str, facts: Mapping[str, object], namespace: str) -> str:
     return tr(template, **{"namespace": namespace, **facts}) if template else ""
 
 
-class PodFinding(Finding, frozen=True):
-    """A finding with the ``brief`` text of its problem."""
+class Brief(Detail, frozen=True):
+    """The ``text`` that stands for a finding in the row of a pod."""
 
-    brief: str = ""
+    text: str
 
-    not_in_json: ClassVar = ("brief",)
-    __hash__ = Finding.__hash__
+    def added_to(self, facts: dict[str, object]) -> dict[str, object]:
+        return facts
 
 
 def pod_finding(problem: Problem, namespace: str) -> Finding:
     """Return the finding for a pod that a problem concerns."""
-    brief = _fill(problem.brief, problem.facts(), namespace)
-    return PodFinding(**asdict(finding_of(problem, namespace)), brief=brief)
+    return finding_of(problem, namespace).having(Brief(_fill(problem.brief, problem.facts(), namespace)))
 
 
 def in_brief(finding: Finding) -> Finding:
     """Return a :func:`pod_finding` with a title that fits into a row, and any other as it is."""
-    return (
-        replace(finding, title=finding.brief)
-        if isinstance(finding, PodFinding) and finding.brief
-        else finding
-    )
+    brief = finding.detail(Brief)
+    return replace(finding, title=brief.text) if brief and brief.text else finding
 
 
 def path_finding(problem: Problem, verdict: Effect | None, namespace: str) -> Finding:
@@ -163,7 +168,7 @@ def unread_finding(error: UnreadError) -> Finding:
     name = tr("{name} ({node})", name=tr(error.source), node=error.node) if error.node else tr(error.source)
     title = tr("{name} could not be read: {why}", name=name, why=error.reason)
     facts = {"name": english(name), "node": error.node}
-    return Finding(Severity.UNKNOWN, "unread", title, next_step=error.advice, facts=facts)
+    return untyped_finding(Severity.UNKNOWN, "unread", title, next_step=error.advice, facts=facts)
 
 
 def omitted_finding(errors: Iterable[UnreadError]) -> Finding | None:
@@ -172,7 +177,9 @@ def omitted_finding(errors: Iterable[UnreadError]) -> Finding | None:
     if not reasons:
         return None
     names = join(", ", map(tr, sorted(reasons)))
-    return Finding(Severity.SKIPPED, OMITTED, names, join(" ", sorted(set(reasons.values()), key=english)))
+    return untyped_finding(
+        Severity.SKIPPED, OMITTED, names, join(" ", sorted(set(reasons.values()), key=english))
+    )
 
 
 def omission_reason(error: UnreadError) -> str:
@@ -224,4 +231,4 @@ def inventory_findings(inventory: Inventory) -> list[Finding]:
     """Return a finding if endpoints are missing, since their connections are then not tested."""
     if inventory.complete:
         return []
-    return [Finding(Severity.UNKNOWN, "inventory.incomplete", describe_incomplete(inventory))]
+    return [untyped_finding(Severity.UNKNOWN, "inventory.incomplete", describe_incomplete(inventory))]

@@ -12,8 +12,10 @@ from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.budget import MAX_POD_EXECS, Budget, choose_pods
 from ko_tui.backend.model.current import using_model
 from ko_tui.backend.model.facts.chassis import read_chassis
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import join, tr
 
@@ -87,7 +89,7 @@ class NodeLimit:
             "To query every node: {command}",
             command=own_command("status", "--all-nodes"),
         )
-        return [Finding(Severity.SKIPPED, "nodes.left_out", title, "", effect, advice, facts=facts)]
+        return [untyped_finding(Severity.SKIPPED, "nodes.left_out", title, "", effect, advice, facts=facts)]
 
     @property
     def notes(self) -> list[str]:

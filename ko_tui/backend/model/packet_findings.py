@@ -1,22 +1,12 @@
 """Findings about a traced packet."""
 
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import SEVERITY_OF, Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import Phrase
 
 SKIPS_POLICY = "skips_policy"  # the fact that a connection meets a policy that is not enforced as specified
-SEVERITY_OF = {
-    None: Severity.WARNING,
-    Effect.PASSES: Severity.OK,
-    Effect.REWRITES: Severity.OK,
-    Effect.COPIES: Severity.OK,
-    Effect.LEAVES: Severity.INFO,
-    Effect.NOT_READ: Severity.UNKNOWN,
-    Effect.MAY_STOP: Severity.UNKNOWN,
-    Effect.STOPS_SOME: Severity.WARNING,
-    Effect.STOPS: Severity.CRITICAL,
-    Effect.BLOCKS: Severity.CRITICAL,
-}
 
 
 def verdict_finding(
@@ -26,14 +16,16 @@ def verdict_finding(
     for text in (title, next_step):
         if isinstance(text, Phrase) and not text.context:
             facts = {**text.named_values, **facts}
-    return Finding(SEVERITY_OF[verdict], key, title, next_step=next_step, facts=facts, verdict=verdict)
+    return untyped_finding(
+        SEVERITY_OF[verdict], key, title, next_step=next_step, facts=facts, verdict=verdict
+    )
 
 
 def warning_note(key: str, text: str, /, **facts: object) -> Finding:
     """Return a note that casts doubt on the verdict of a trace."""
-    return Finding(Severity.WARNING, key, text, facts=facts)
+    return untyped_finding(Severity.WARNING, key, text, facts=facts)
 
 
 def info_note(key: str, text: str, /, **facts: object) -> Finding:
     """Return a note that only adds information to a trace."""
-    return Finding(Severity.INFO, key, text, facts=facts)
+    return untyped_finding(Severity.INFO, key, text, facts=facts)

@@ -8,10 +8,11 @@ from msgspec import Struct
 from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.model.checks import CheckResult, check_subjects, prefetch, with_dependencies
 from ko_tui.backend.model.dependencies import SHARED_COMPONENTS, dependencies
-from ko_tui.backend.model.finding import Finding, Severity, causes_first
+from ko_tui.backend.model.finding import Finding, causes_first
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import COMPONENT, Cost, LogProblem, ObjectKey, Problem, Subject
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.subjects import subjects_of
 from ko_tui.backend.model.unread import UnreadError
 

@@ -14,10 +14,10 @@ from ko_tui.backend.model.advice import shell_command
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now, unix_time
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.problem import Capability, Problem
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.backends import TRIGGERED_AT
 from ko_tui.errors import KoError

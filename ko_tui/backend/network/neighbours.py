@@ -8,9 +8,9 @@ from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.model.dependencies import dependencies, dependents, direct_dependencies, recent_edit
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import ObjectKey, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.texts.i18n import format_duration, join, tr
 

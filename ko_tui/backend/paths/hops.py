@@ -8,6 +8,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.ovn.effects import LOSING, Basis, Effect, Part
 from ko_tui.ovn.explain.model import ExplainedStage, PathStep
 from ko_tui.texts.i18n import tr
@@ -75,7 +76,10 @@ class Hop(PathStep, frozen=True):
             else tr("The reply may be lost. {why}", why=why)
         )
         return replace(
-            self, finding=replace(self.finding, title=title, facts={**self.finding.facts, "is_reply": True})
+            self,
+            finding=untyped_replace(
+                self.finding, title=title, facts={**self.finding.facts, "is_reply": True}
+            ),
         )
 
 
@@ -121,8 +125,8 @@ def physical_route(address: str, exit_hop: Hop | None = None) -> Hop:
     hop = Hop(Part.WIRE, address, tr("its route on the physical network is unknown"), Effect.NOT_READ)
     title = tr("The route to {address} on the physical network is unknown.", address=address)
     if exit_hop is None:
-        return replace(hop, finding=replace(hop.statement, key=PHYSICAL_ROUTE, title=title))
-    finding = replace(hop.statement, key=PHYSICAL_ROUTE, title=exit_hop.statement.title)
+        return replace(hop, finding=untyped_replace(hop.statement, key=PHYSICAL_ROUTE, title=title))
+    finding = untyped_replace(hop.statement, key=PHYSICAL_ROUTE, title=exit_hop.statement.title)
     return replace(hop, finding=finding, causes=exit_hop.causes, next_steps=exit_hop.next_steps)
 
 
@@ -130,4 +134,4 @@ def unread_gateway(address: str) -> Hop:
     """Return the hop of a packet for the gateway of an underlay, which is a device outside the cluster."""
     hop = Hop(Part.WIRE, address, tr("the physical gateway was not read"), Effect.NOT_READ)
     title = tr("The gateway {address} is on the physical network, and was not read.", address=address)
-    return replace(hop, finding=replace(hop.statement, key=PHYSICAL_ROUTE, title=title))
+    return replace(hop, finding=untyped_replace(hop.statement, key=PHYSICAL_ROUTE, title=title))

@@ -2,7 +2,8 @@
 
 from collections.abc import Sequence
 
-from ko_tui.backend.model.finding import NOTES, Finding, Severity, causes_first
+from ko_tui.backend.model.finding import Finding, causes_first
+from ko_tui.backend.model.severity import NOTES, Severity
 from ko_tui.render.finding import not_checked_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut, spaced, text_lines

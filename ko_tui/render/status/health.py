@@ -8,8 +8,9 @@ from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.model import TUNNELS
 from ko_tui.backend.model.advice import own_command
-from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, is_consequence
+from ko_tui.backend.model.finding import Finding, New, is_consequence
 from ko_tui.backend.model.findings import MAX_NAMES
+from ko_tui.backend.model.severity import Severity
 from ko_tui.render.finding import detail_lines, finding_lines, not_checked_lines, note_lines
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
@@ -130,7 +131,7 @@ def _finding_lines(health: Health, width: int, cluster: str) -> Iterator[Line]:
 
 
 def _new_mark(finding: Finding) -> str:
-    return f" ({tr('new')})" if NEW_SINCE in finding.facts else ""
+    return f" ({tr('new')})" if finding.detail(New) is not None else ""
 
 
 def _unread_lines(text: str, width: int) -> list[Line]:

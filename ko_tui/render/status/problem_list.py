@@ -2,7 +2,7 @@
 
 from rich.cells import cell_len
 
-from ko_tui.backend.model.finding import NEW_SINCE, is_consequence
+from ko_tui.backend.model.finding import New, is_consequence
 from ko_tui.render.folding import wrapped
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, Tone, cut, plain, text_lines
@@ -46,5 +46,5 @@ def problem_rows(entry: ListedProblem, width: int, *, wraps_cause: bool) -> list
 def _prefix(entry: ListedProblem) -> Line:
     branch: Piece = (f"  {glyphs().corner} " if is_consequence(entry.check) else "", "dim")
     onset: Piece = (f" {clock_time(entry.since)}  " if entry.since else " ", "dim")
-    is_new = NEW_SINCE in entry.check.facts and not is_consequence(entry.check)
+    is_new = entry.check.detail(New) is not None and not is_consequence(entry.check)
     return [branch, sign(entry.check.severity), (f" {tr('new')}" if is_new else "", "warn"), onset]

@@ -7,8 +7,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.commands.status.consequences import CLUSTER_KEYS
-from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, as_new, causes_first, is_consequence
+from ko_tui.backend.model.finding import Finding, New, as_new, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.objects.events import RepeatedWarning
@@ -117,7 +119,7 @@ def _findings(overview: Overview) -> Iterator[Finding]:
     health = overview.health
     yield from health.findings
     for names, why in health.not_read:
-        yield Finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
+        yield untyped_finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
     for note in filter(None, (*health.comparison_notes, health.omitted_note)):
         title = (
             tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
@@ -126,7 +128,7 @@ def _findings(overview: Overview) -> Iterator[Finding]:
     empty = cluster_findings(health.empty_services, {}, health.namespace)
     yield from (replace(note, next_step="") for note in empty)  # Enter runs it
     if health.skipped:
-        yield Finding(
+        yield untyped_finding(
             Severity.INFO,
             "node.not_asked",
             tr("Some nodes were not fully checked"),
@@ -150,7 +152,7 @@ def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:
 def _count_headline(assessment: Assessment) -> Headline:
     """The first entry of the list states the worst problem, so the headline only counts them."""
     roots = (entry.check for entry in assessment.entries if not is_consequence(entry.check))
-    new = sum(NEW_SINCE in root.facts and is_problem(root.severity) for root in roots)
+    new = sum(root.detail(New) is not None and is_problem(root.severity) for root in roots)
     count = plural(assessment.problems, "{count} problem", "{count} problems")
     return Headline(assessment.state, count, tr("{count} new", count=new) if new else "")
 

@@ -15,7 +15,7 @@ from ko_tui.backend.commands.trace.reports import (
     TraceReport,
     UnsentReport,
 )
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.render.lines import BLANK, spaced, text_lines, warnings
 from ko_tui.render.outcome import outcome_piece

@@ -18,8 +18,9 @@ from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.commands.status.preview import StatusPreview
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.facts.members import RaftMember
-from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
@@ -71,7 +72,7 @@ def health(findings: int = 0, active: int = 2) -> Health:
     )
     chassis = [ChassisHealth("kube-ovn-worker", True, "172.18.0.3", 0, "connected", 1434)]
     warnings = [
-        Finding(
+        untyped_finding(
             Severity.WARNING, f"f{n}", f"Something is wrong, number {n}", "seen so", "it may hurt", "mend it"
         )
         for n in range(findings)
@@ -400,7 +401,7 @@ async def test_the_cursor_stays_on_the_worst_problem_until_it_is_moved(running: 
     async with running((80, 24), open_session=looked.open) as driven:
         entries = (await at_status(driven)).entries
         for key, selected in (("worse", "worse"), ("worst", "f0")):
-            finding = Finding(Severity.CRITICAL, key, f"Fault: {key}")
+            finding = untyped_finding(Severity.CRITICAL, key, f"Fault: {key}")
             looked.health = replace(looked.health, findings=[finding, *looked.health.findings])
             await driven.press("r")
             await driven.sees(finding.title)

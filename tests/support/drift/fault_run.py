@@ -14,7 +14,8 @@ from ko_tui.backend.commands.query import Query, Result
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
 from ko_tui.errors import KoError
 from tests.support.drift.fault_lab import Packets
 from tests.support.drift.faults import Fault

@@ -22,8 +22,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.status.query import Status
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import cluster_findings
+from ko_tui.backend.model.severity import Severity
 from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.simulate.conntrack import connection_key
 from ko_tui.ovn.simulate.flow_index import Step

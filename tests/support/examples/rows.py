@@ -3,7 +3,7 @@
 from functools import partial
 from typing import Any
 
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.gateways.rows import GatewayGone, NoGatewayAddress, RemoteGatewayGone
 from ko_tui.backend.network.harm.notes import HarmlessDifference, UnrecordedDifference
 from ko_tui.backend.network.invalid_matches import InvalidMatch

@@ -21,9 +21,9 @@ from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.commands.why.sources import SourceRow, _answers
 from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.render.folding import folded
 from ko_tui.render.lines import Line, plain

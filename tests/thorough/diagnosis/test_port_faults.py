@@ -11,8 +11,8 @@ from ko_tui.backend.commands.ko.diagnose.checks import diagnose
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.query import Status, status_result
 from ko_tui.backend.model.facts.port_bindings import PortBinding, PortBindings, port_bindings
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.flows.logical import datapaths
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.diagnosis.bindings import (

@@ -7,8 +7,9 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.nodes.logs import NodeLogs, check_logs
 from ko_tui.backend.network.subnets.refusals.check import find_refusal
 from ko_tui.backend.network.subnets.refusals.subject import OUT_OF_RANGE, PendingPod

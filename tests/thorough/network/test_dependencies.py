@@ -14,8 +14,9 @@ from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.dependencies import dependencies
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.model.finding import NEW_SINCE, Finding, Severity, is_consequence
+from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.controller import controller_leases
 from ko_tui.backend.network.services.health_checks import HealthChecks
 from ko_tui.backend.paths.diagnosis.model import CAUSE_OF
@@ -119,8 +120,8 @@ def test_a_lost_node_is_above_all_that_stops_with_it(cluster: ChangedCluster) ->
 def test_a_new_problem_is_above_an_old_one(cluster: ChangedCluster, seconds: float, is_new: bool) -> None:
     edit(cluster, "Vpc", "ovn-cluster", seconds)  # it has the policy route that cuts off the DNS of web-0
     first, second = [each for each in status(cluster) if not is_consequence(each)]
-    assert (first.key, NEW_SINCE in first.facts) == ("unreachable.dns" if is_new else "port.unbound", is_new)
-    assert NEW_SINCE not in second.facts
+    assert (first.key in first.facts) == ("unreachable.dns" if is_new else "port.unbound", is_new)
+    assert "new_since" not in second.facts
 
 
 @pytest.mark.parametrize(("pod", "is_affected"), [("default/underlay", True), ("default/web-1", False)])

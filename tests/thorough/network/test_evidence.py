@@ -19,7 +19,7 @@ from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.dependencies import dependencies
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.model.finding import NEW_SINCE, Finding, is_consequence
+from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
@@ -166,7 +166,7 @@ def test_a_failure_without_a_cause_has_the_changes_of_the_whole_path(cluster: Ch
 def test_a_label_does_not_make_a_problem_new(cluster: ChangedCluster, part: str, is_new: bool) -> None:
     edit(cluster, "Vpc", "ovn-cluster", part)
     roots = [each for each in ask(cluster, Status()).health.findings if not is_consequence(each)]
-    assert [each.key for each in roots if NEW_SINCE in each.facts] == ["unreachable.dns"] * is_new
+    assert [each.key for each in roots if "new_since" in each.facts] == ["unreachable.dns"] * is_new
 
 
 @pytest.mark.parametrize(("minutes", "is_listed"), [((0, 0), False), ((1, 0, 0), True)])

@@ -5,10 +5,10 @@ import pytest
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_subjects
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import finding_of, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.nodes import daemons
 from ko_tui.backend.network.ports import binding, interface, migration, rows
 from ko_tui.backend.paths.connection.tracing import trace_request

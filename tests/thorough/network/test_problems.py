@@ -15,9 +15,10 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.dependencies import object_of
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.disks import DiskNearlyFull
 from ko_tui.backend.network.nodes.daemons import NoFlows
 from ko_tui.backend.network.nodes.devices import NoBridgeMapping
@@ -53,7 +54,7 @@ def keys(findings: Iterable[Finding]) -> list[str]:
 
 
 def test_each_problem_has_an_example() -> None:
-    defined = {problem.key for problem in subclasses_in_network(Problem) if hasattr(problem, "key")}
+    defined = {problem.key for problem in subclasses_in_network(Problem) if isinstance(problem.key, str)}
     assert defined - ONLY_LIVE == {example.problem.key for example in EXAMPLES}
 
 

@@ -23,9 +23,9 @@ from ko_tui.backend.commands.why.sources import _trace_all
 from ko_tui.backend.model import checks
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.port_bindings import port_bindings
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import NotTraceableError
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import ClusterError
 from tests.support.changed_model import changed_model

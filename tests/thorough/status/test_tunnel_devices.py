@@ -17,8 +17,8 @@ from ko_tui.backend.model.facts import tunnel_devices
 from ko_tui.backend.model.facts.routes import Link, parse_links
 from ko_tui.backend.model.facts.switch_ports import SwitchPort
 from ko_tui.backend.model.facts.tunnel_devices import broken_device, peers_without_route
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.reach.reachability import reach

@@ -6,8 +6,8 @@ from ko_tui.backend.access.source import ExecResult
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.status.overview import read_overview, trace_overview, with_last_connections
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.severity import Severity
 from ko_tui.render.blocks import block_lines
 from ko_tui.render.lines import plain
 from ko_tui.render.page import Page

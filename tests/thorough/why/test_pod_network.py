@@ -10,9 +10,9 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import ApiUnavailableError, Listing, Resource
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
 from ko_tui.backend.commands.why.query import Why, explain_network
-from ko_tui.backend.model.finding import PASSED
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.severity import PASSED
 from ko_tui.backend.network.subnets.refusals.subject import subnet_names
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.outputs.explain import explain_state

@@ -16,8 +16,9 @@ from ko_tui.backend.commands.trace.unused_gateways import UNUSED_GATEWAY
 from ko_tui.backend.commands.why.purposes import PURPOSES
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.facts.controller_flags import tproxy_flag
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.controller import controller_leases
 from ko_tui.backend.network.objects.addresses import UnownedAddress
 from ko_tui.backend.network.ports.binding import GatewayUnbound

@@ -9,9 +9,9 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.cluster.pods import ComponentNotFoundError, OvsNotReadyError
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
 from ko_tui.backend.commands.pod_states.row_state import RowState
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.names.lookup import find_endpoint
+from ko_tui.backend.model.severity import Severity
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.render.endpoint import state_piece, state_rank

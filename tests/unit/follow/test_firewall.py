@@ -16,7 +16,8 @@ from ko_tui.backend.commands.follow.kernel_drops import NO_NFT, KernelDrops
 from ko_tui.backend.commands.follow.model import FAILED_READ, CapturePoint
 from ko_tui.backend.commands.follow.tunnel.causes import _check_nat
 from ko_tui.backend.model.facts.stack import Stack
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.linux.netlink import ListedTable
 from ko_tui.ovn.linux.nftables import NftTable

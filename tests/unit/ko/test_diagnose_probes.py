@@ -8,7 +8,7 @@ import pytest
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ko.diagnose import probes
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.severity import Severity
 
 
 @pytest.mark.parametrize(

@@ -5,8 +5,10 @@ from collections import Counter
 import pytest
 
 from ko_tui.backend.commands.report_result import report_result
-from ko_tui.backend.model.finding import Finding, Report, Severity, unread
+from ko_tui.backend.model.finding import Finding, Report, unread
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.render.lines import plain
 from ko_tui.render.report import report_lines
 from ko_tui.texts.i18n import tr
@@ -15,7 +17,7 @@ from tests.support.texts import PACKAGE
 
 
 def test_the_key_of_a_problem_is_written_in_one_file() -> None:
-    keys = {problem.key for problem in subclasses_in_network(Problem) if "." in getattr(problem, "key", "")}
+    keys = {problem.key for problem in subclasses_in_network(Problem) if "." in vars(problem).get("key", "")}
     files = Counter(
         key for path in PACKAGE.rglob("*.py") for key in keys.intersection(path.read_text("utf-8").split('"'))
     )
@@ -31,7 +33,7 @@ def test_a_finding_keeps_only_its_plain_facts() -> None:
 )
 def test_many_places_with_the_same_result_are_one(nodes: int, said: str) -> None:
     checks = [
-        Finding(
+        untyped_finding(
             Severity.INFO,
             "geneve.port",
             "Geneve port (UDP 6081)",
@@ -50,8 +52,8 @@ def test_many_places_with_the_same_result_are_one(nodes: int, said: str) -> None
     ("checks", "status"),
     [
         ([], 3),
-        ([Finding(Severity.WARNING, "northd.many", "")], 1),
-        ([Finding(Severity.INFO, "geneve.port", "")], 0),
+        ([untyped_finding(Severity.WARNING, "northd.many", "")], 1),
+        ([untyped_finding(Severity.INFO, "geneve.port", "")], 0),
         ([unread("x", "")], 3),
     ],
 )

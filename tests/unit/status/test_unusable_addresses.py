@@ -16,8 +16,9 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.access.source import PODS, Resource
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
-from ko_tui.backend.model.finding import PASSED, Finding
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import PASSED
 from ko_tui.backend.network.subnets.refusals.check import find_refusal
 from ko_tui.backend.network.subnets.refusals.pools import ForeignPool
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.severity import Severity
 from tests.support.changed_rows import ChangedCluster
 
 SAVED = Path(__file__).parents[2] / "fixtures/features/not-ready.kosnap"

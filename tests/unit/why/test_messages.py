@@ -12,8 +12,8 @@ from ko_tui.backend.commands.why.objects import FAILED_READ, ObjectReport
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_log
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.messages.collect import ObjectMessage
 from ko_tui.backend.network.messages.entries import log_entries
 from ko_tui.backend.network.messages.errors import ObjectError

@@ -16,11 +16,11 @@ from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.model.checks import check_all, check_subjects
 from ko_tui.backend.model.facts.pod_messages import failed_attempt
-from ko_tui.backend.model.finding import PASSED, Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.severity import PASSED, Severity
 from ko_tui.backend.model.subjects import subject_types
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.subnets.counters import SubnetFull

@@ -15,10 +15,12 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
 from ko_tui.backend.model.enforcement import INSTALL, Enforcement, check_enforcement, policy_findings
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.untested import check_switches
 from ko_tui.errors import KoError
@@ -65,7 +67,7 @@ class Preflight(Query[PreflightResult], frozen=True):
         info = cluster.info
         if not cluster.live:
             title = tr("A saved cluster has no permissions to check.")
-            saved = Finding(
+            saved = untyped_finding(
                 Severity.UNKNOWN, "preflight.unknown", title, next_step=tr("Open the live cluster.")
             )
             return PreflightResult(info.label, info.user, "", (), "", "", ok=None, findings=[saved])
@@ -114,13 +116,13 @@ def _policy_findings(tests: Sequence[Enforcement], command: str) -> list[Finding
     if findings or all(test.enforced for test in tests):
         return findings
     title = tr("Not checked: whether the cluster limits this user to read-only commands.")
-    return [Finding(Severity.UNKNOWN, "preflight.policy_unknown", title)]
+    return [untyped_finding(Severity.UNKNOWN, "preflight.policy_unknown", title)]
 
 
 def _findings(rows: Sequence[PermissionRow], command: str) -> Iterator[Finding]:
     """Yield the permissions for reading that are denied, and those that could not be checked."""
     if denied := [row.permission for row in rows if row.needed and row.allowed is False]:
-        yield Finding(
+        yield untyped_finding(
             Severity.CRITICAL,
             "preflight.denied",
             tr("Some checks cannot run. Missing permissions: {names}", names=", ".join(denied)),
@@ -129,7 +131,7 @@ def _findings(rows: Sequence[PermissionRow], command: str) -> Iterator[Finding]:
         )
     if unknown := [row.permission for row in rows if row.needed and row.allowed is None]:
         title = tr("Permissions that could not be checked: {names}", names=", ".join(unknown))
-        yield Finding(Severity.UNKNOWN, "preflight.unknown", title, facts={"permissions": unknown})
+        yield untyped_finding(Severity.UNKNOWN, "preflight.unknown", title, facts={"permissions": unknown})
 
 
 def _unreadable_nodes(cluster: Cluster) -> list[Finding]:
@@ -152,7 +154,7 @@ def _unreadable_nodes(cluster: Cluster) -> list[Finding]:
         reason=first.what,
     )
     return [
-        Finding(
+        untyped_finding(
             Severity.CRITICAL, "preflight.no_root", title, next_step=first.next_step, facts={"nodes": nodes}
         )
     ]

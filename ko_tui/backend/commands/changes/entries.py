@@ -5,7 +5,9 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from ko_tui.backend.model.database_log.log import DatabaseLog
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.explain.changes.northbound import ObjectChange
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import utc_time
@@ -30,7 +32,7 @@ def log_findings(log: DatabaseLog) -> list[Finding]:
     if not log.unverified:
         return []
     title = tr("The history could not be compared with the database: it may be incomplete.")
-    return [Finding(Severity.UNKNOWN, "history.unverified", title, object=log.pod)]
+    return [untyped_finding(Severity.UNKNOWN, "history.unverified", title, object=log.pod)]
 
 
 def change_entry(change: ObjectChange) -> ChangeEntry:

@@ -18,10 +18,12 @@ from ko_tui.backend.commands.query import (
 from ko_tui.backend.model.database_log.changes import changes_since, in_namespace
 from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.names.printed_names import unshortened_key
 from ko_tui.backend.model.names.syntax import from_dns_name, parse_resource
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.explain.changes.northbound import ChangeSet
 from ko_tui.texts.i18n import tr
 from ko_tui.util.arguments import OUTPUT
@@ -107,4 +109,4 @@ def _check_name(cluster: Cluster, text: str, frontend: Frontend) -> None:
 def _change_findings(changes: ChangeSet) -> list[Finding]:
     count = len(changes.listed)
     title = tr("Changes found: {count:,}", count=count)
-    return [Finding(Severity.INFO, "history.changed", title, facts={"count": count})] if count else []
+    return [untyped_finding(Severity.INFO, "history.changed", title, facts={"count": count})] if count else []

@@ -22,9 +22,11 @@ from ko_tui.backend.model.facts.drop_counters import (
     NodeCounters,
     read_node,
 )
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of, join_first
 from ko_tui.backend.model.flows.openflow import ovs_nodes
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import device_problem
 from ko_tui.errors import KoError
@@ -153,7 +155,7 @@ class DropReport(Struct, frozen=True):
     def unread(self) -> list[Finding]:
         """A finding for each node that could not be read, and for each other reason why drops may be missing."""
         findings = [
-            Finding(
+            untyped_finding(
                 Severity.UNKNOWN,
                 "drops.node_unread",
                 tr("{node} was not read: {why}", node=node, why=why),
@@ -166,13 +168,15 @@ class DropReport(Struct, frozen=True):
             facts = {"left": len(self.left_out), "nodes": self.left_out}
             title = tr("Nodes not read this time ({left:,}): {names}", names=names, **facts)
             advice = tr("To read others: ko-tui drops --node NAME, or --all-nodes")
-            findings.append(Finding(Severity.UNKNOWN, "drops.left_out", title, next_step=advice, facts=facts))
+            findings.append(
+                untyped_finding(Severity.UNKNOWN, "drops.left_out", title, next_step=advice, facts=facts)
+            )
         if rules := sorted({row.owner_label or row.where for row in self.reset}):
             title = tr("Drops may be missing: counters were reset for {rules}", rules=join_first(rules, ", "))
-            findings.append(Finding(Severity.UNKNOWN, "drops.reset", title, facts={"rules": rules}))
+            findings.append(untyped_finding(Severity.UNKNOWN, "drops.reset", title, facts={"rules": rules}))
         if self.rules_error:
             title = tr("Rules and objects are not shown: {why}", why=self.rules_error)
-            findings.append(Finding(Severity.UNKNOWN, "drops.rules_unread", title))
+            findings.append(untyped_finding(Severity.UNKNOWN, "drops.rules_unread", title))
         if failed := {
             node: tools for node, counters in self.node_counters.items() if (tools := counters.failed_tools)
         }:
@@ -193,7 +197,9 @@ def _failed_tools(by_node: Mapping[str, Sequence[str]]) -> Finding:
         tools=", ".join(tools),
         nodes=join_first(nodes, ", "),
     )
-    return Finding(Severity.UNKNOWN, "drops.kernel_unread", title, facts={"tools": tools, "nodes": nodes})
+    return untyped_finding(
+        Severity.UNKNOWN, "drops.kernel_unread", title, facts={"tools": tools, "nodes": nodes}
+    )
 
 
 def read_drop_counters(

@@ -17,9 +17,11 @@ from ko_tui.backend.commands.drops.counters import (
 )
 from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, option
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.backend.model.names.printed_names import whole_name
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now, to_record
@@ -153,7 +155,7 @@ class Drops(Query[DropsResult], frozen=True):
 
 def _drop_findings(count: int) -> list[Finding]:
     title = tr("Dropped packets: {count:,}", count=count)
-    return [Finding(Severity.WARNING, "drops.found", title, facts={"count": count})] if count else []
+    return [untyped_finding(Severity.WARNING, "drops.found", title, facts={"count": count})] if count else []
 
 
 def _no_drops(*, has_drops: bool, is_incomplete: bool) -> bool | None:

@@ -4,8 +4,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.model.advice import own_command
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.application_errors import ErrorTarget, error_targets
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.packet import is_address
 from ko_tui.texts.i18n import tr
@@ -40,4 +42,4 @@ def _finding(target: ErrorTarget) -> Finding:
     else:
         command = own_command("trace", "POD", target.host)
         advice = tr("To trace a connection: {command}", command=command)
-    return Finding(Severity.INFO, DESTINATION, title, next_step=advice, facts=target._asdict())
+    return untyped_finding(Severity.INFO, DESTINATION, title, next_step=advice, facts=target._asdict())

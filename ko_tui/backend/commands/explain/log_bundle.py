@@ -8,7 +8,9 @@ from msgspec.structs import replace
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.text import LONG_LOG, SKIPPED, split_outputs
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages, seconds_of
 from ko_tui.ovn.explain.logs.summary import explain_messages
@@ -144,7 +146,7 @@ class Bundle:
 
     def _result(self) -> ExplainResult:
         notes = dict.fromkeys((*self._notes, *self._limits()))
-        skipped = [Finding(Severity.UNKNOWN, SKIPPED, note) for note in notes]
+        skipped = [untyped_finding(Severity.UNKNOWN, SKIPPED, note) for note in notes]
         texts = self._joined_texts()
         if self._texts and not self._has_log:
             return replace(texts, findings=[*texts.findings, *skipped])
@@ -204,7 +206,7 @@ def _seconds(time: str) -> int:
 
 def _finding(located: _Located) -> Finding:
     name, message = located
-    return Finding(
+    return untyped_finding(
         Severity.CRITICAL if message.weight == "bad" else Severity.WARNING,
         FIRST_FAILURE,
         tr(_TITLES[message.weight], where=f"{message.first} {name}".strip()),

@@ -5,7 +5,9 @@ from collections.abc import Sequence
 from msgspec import UNSET
 
 from ko_tui.backend.commands.explain.result import ExplainResult, FlowOrigin, TableExample
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.explain.demo_flows import demo_survey
 from ko_tui.ovn.explain.derived_terms import with_register_use, with_table_use
@@ -91,7 +93,7 @@ def _survey_cluster(cluster: Cluster) -> tuple[FlowSurvey | None, list[Finding]]
     except KoError as error:
         reason = UnreadError.of(error, "Logical_Flow").reason
         title = tr("The flows of this cluster were not read. {reason}", reason=reason)
-        return None, [Finding(key="explain.flows_unread", severity=Severity.INFO, title=title)]
+        return None, [untyped_finding(key="explain.flows_unread", severity=Severity.INFO, title=title)]
 
 
 def _example(flow: Flow, version: OvnVersion, cluster: Cluster | None) -> TableExample:

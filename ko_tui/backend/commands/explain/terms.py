@@ -6,7 +6,8 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.explain.result import ExplainResult
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.dataflow import is_register
 from ko_tui.ovn.explain.glossary import TOPICS, Term, look_up, name_in, term_names, topic_of
@@ -53,7 +54,7 @@ def _explain_name(text: str, version: OvnVersion, cluster: Cluster | None) -> Ex
         title = tr("OVN {version} does not have {name}.", version=version, name=terms[0].name)
         if successors := _successors(terms[0], version):
             title = f"{title} {tr('See {tables}.', tables=join(', ', successors))}"
-        findings.append(Finding(key="explain.other_release", severity=Severity.INFO, title=title))
+        findings.append(untyped_finding(key="explain.other_release", severity=Severity.INFO, title=title))
     if terms and not any(term.is_in_flows for term in terms):
         return ExplainResult(terms=terms, ok=True, findings=findings)
     if terms:

@@ -9,7 +9,9 @@ from ko_tui.backend.commands.explain import openflow, switch_trace
 from ko_tui.backend.commands.explain.expressions import explain_if_expression
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection, OutputKind, SectionContent
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.clues import text_clues
@@ -77,7 +79,9 @@ def explain_text(text: str, context: ExplainContext | None = None) -> ExplainRes
             explained.append(ExplainedSection(kind, content, section.command))
     if not explained:
         return _nothing_explained(text, skipped)
-    findings = [Finding(Severity.CRITICAL, DISAGREEMENT, title) for title in _trace_disagreements(explained)]
+    findings = [
+        untyped_finding(Severity.CRITICAL, DISAGREEMENT, title) for title in _trace_disagreements(explained)
+    ]
     findings += skipped
     return ExplainResult(
         ok=True, findings=findings, sections=explained, is_diff=is_diff, objects=context.objects
@@ -198,7 +202,7 @@ def _skipped_text(kind: OutputKind | None, section: Section, content: SectionCon
         count = sum(_FLOW_LINE in line for line in section.text.splitlines()) - len(content)
         if count > 0:
             title = tr("Skipped: {count} lines that are not complete flows.", count=count)
-            return [Finding(Severity.UNKNOWN, SKIPPED, title, facts={"count": count})]
+            return [untyped_finding(Severity.UNKNOWN, SKIPPED, title, facts={"count": count})]
     if content:
         return []
     line = NOISE.sub("", section.text).strip().partition("\n")[0][:_MAX_QUOTED]
@@ -206,7 +210,7 @@ def _skipped_text(kind: OutputKind | None, section: Section, content: SectionCon
     if section.kind in UNSUPPORTED:
         facts = {"line": line, "kind": section.kind}
         return [
-            Finding(
+            untyped_finding(
                 Severity.UNKNOWN,
                 SKIPPED,
                 title,
@@ -214,7 +218,7 @@ def _skipped_text(kind: OutputKind | None, section: Section, content: SectionCon
                 facts=facts,
             )
         ]
-    return [Finding(Severity.UNKNOWN, SKIPPED, title, facts={"line": line})] if line else []
+    return [untyped_finding(Severity.UNKNOWN, SKIPPED, title, facts={"line": line})] if line else []
 
 
 def _trace_disagreements(explained: Sequence[ExplainedSection]) -> Iterator[str]:

@@ -10,7 +10,9 @@ from ko_tui.backend.commands.follow.segments import (
     is_full_speed,
     missing_packets,
 )
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import N_, tr
 
@@ -51,7 +53,7 @@ def find_doubt(path: PathCapture) -> Finding | None:
             continue
         facts = {"target": target, "count": len(sent) - len(missing), "sent": len(sent)}
         title = tr(_partly_seen_text(bool(is_reply), len(missing) < len(sent)), **facts)
-        return Finding(Severity.UNKNOWN, "follow.partly_seen", title, facts=facts)
+        return untyped_finding(Severity.UNKNOWN, "follow.partly_seen", title, facts=facts)
     return (
         path.doubt
         or _check_unwatched_target(path, target)
@@ -86,7 +88,7 @@ def _check_unwatched_entry(path: PathCapture, target: str) -> Finding | None:
     ):
         return None
     title = tr("{count} replies to {sent} packets return via another node, which was not watched.", **facts)
-    return Finding(Severity.UNKNOWN, "follow.entry_not_watched", title, facts=facts)
+    return untyped_finding(Severity.UNKNOWN, "follow.entry_not_watched", title, facts=facts)
 
 
 def _check_unwatched_target(path: PathCapture, target: str) -> Finding | None:
@@ -97,7 +99,7 @@ def _check_unwatched_target(path: PathCapture, target: str) -> Finding | None:
     if path.packet.protocol is Protocol.ICMP and unanswered <= capture_tolerance(len(path.sent)):
         return None
     title = tr("Packets to {target} are sent, but their arrival could not be watched.", target=target)
-    return Finding(Severity.UNKNOWN, "follow.target_not_watched", title, facts={"target": target})
+    return untyped_finding(Severity.UNKNOWN, "follow.target_not_watched", title, facts={"target": target})
 
 
 def _check_unwatched_source(path: PathCapture, target: str) -> Finding | None:
@@ -105,4 +107,4 @@ def _check_unwatched_source(path: PathCapture, target: str) -> Finding | None:
     if not path.sent or path.watched[0] == 0:
         return None
     title = tr("Packets reach {target}, but their source could not be watched.", target=target)
-    return Finding(Severity.UNKNOWN, "follow.source_not_watched", title, facts={"target": target})
+    return untyped_finding(Severity.UNKNOWN, "follow.source_not_watched", title, facts={"target": target})

@@ -17,10 +17,11 @@ from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.routes import Link
-from ko_tui.backend.model.finding import RANK, Finding
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import add_unread, finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem, Subject
+from ko_tui.backend.model.severity import RANK
 from ko_tui.backend.network.gateways.bfd import BfdSession
 from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
 from ko_tui.backend.network.nodes.conditions import ConditionProblem

@@ -13,7 +13,8 @@ from ko_tui.backend.commands.follow.model import PathCapture, cause
 from ko_tui.backend.commands.follow.stacks import Stacks
 from ko_tui.backend.commands.follow.verdicts import Step, kernel_of
 from ko_tui.backend.model.facts.stack import Stack
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel

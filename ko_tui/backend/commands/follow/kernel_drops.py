@@ -24,7 +24,9 @@ from ko_tui.backend.commands.follow.kernel_counters import (
 from ko_tui.backend.commands.follow.model import ENOUGH_PER_ENDPOINT, PathCapture, cause
 from ko_tui.backend.commands.follow.stacks import Stacks
 from ko_tui.backend.model.facts.chassis import tunnel_address
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.hosts import JOIN_DEVICE
 from ko_tui.backend.paths.connection.kernel import Kernel
 from ko_tui.ovn.linux.packet import KernelPacket
@@ -165,7 +167,7 @@ class KernelDrops:
     def _report_missing_nft(self, name: str) -> None:
         if error := self.growth.unread_nft.get(name):
             title = tr("The nftables rules of {name} were not checked", name=name)
-            finding = Finding(
+            finding = untyped_finding(
                 Severity.UNKNOWN, NO_NFT, title, error.reason, next_step=error.advice, object=name
             )
             self.stacks.unread.append(finding)

@@ -9,8 +9,10 @@ from msgspec.structs import asdict, replace
 
 from ko_tui.backend.commands.follow.shared_keys import SHARED_KEYS
 from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.model.finding import Finding, Severity, unread
+from ko_tui.backend.model.finding import Finding, unread
 from ko_tui.backend.model.packets.decode import DecodedPacket, IcmpHeader, PacketId
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.errors import KoError
 from ko_tui.ovn.linux.packet import KernelPacket
@@ -326,7 +328,7 @@ class Gap(Struct, frozen=True):
 
     def caused_by(self, cause: Finding) -> Finding:
         """Return a loss: the finding ``cause``, with this gap among its facts."""
-        return replace(cause, severity=Severity.CRITICAL, facts={**cause.facts, "gap": asdict(self)})
+        return untyped_replace(cause, severity=Severity.CRITICAL, facts={**cause.facts, "gap": asdict(self)})
 
     @property
     def after_point(self) -> int:
@@ -336,7 +338,7 @@ class Gap(Struct, frozen=True):
 
 def cause(key: str, /, **facts: object) -> Finding:
     """Return the finding whose texts are ``key`` in texts/follow.toml. ``facts`` fill them."""
-    return Finding(
+    return untyped_finding(
         Severity.WARNING,
         SHARED_KEYS.get(key, f"follow.{key}"),
         text_for(f"follow.{key}.why", **facts),

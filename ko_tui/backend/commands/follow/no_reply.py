@@ -11,7 +11,9 @@ from ko_tui.backend.commands.follow.prediction import FROM_TRACE, predict_drop
 from ko_tui.backend.commands.follow.segments import capture_tolerance
 from ko_tui.backend.commands.follow.stacks import Stacks, switch_output
 from ko_tui.backend.model.facts.switch_ports import BRIDGE
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.objects.readiness import NatUnready
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
@@ -59,7 +61,7 @@ def explain_no_reply(path: PathCapture, evidence: LossEvidence, requests: int) -
 def _explain_silent_server(cluster: Cluster, path: PathCapture) -> Finding:
     """Return the cause when the server's kernel shows no fault."""
     if route := path.result.diagnosis.kernel_route:
-        return Finding(Severity.WARNING, FROM_TRACE, route.title, next_step=route.next_step)
+        return untyped_finding(Severity.WARNING, FROM_TRACE, route.title, next_step=route.next_step)
     server = path.points[-1]
     endpoint = next(
         (endpoint for endpoint in cluster.inventory().endpoints if endpoint.key == server.name), None
@@ -71,7 +73,9 @@ def _explain_silent_server(cluster: Cluster, path: PathCapture) -> Finding:
 def _needed_route(path: PathCapture) -> Finding | None:
     """Return the route that the physical network needs to an overlay pod."""
     finding = path.result.diagnosis.find({BEHIND_NODES})
-    return finding and Finding(Severity.WARNING, FROM_TRACE, finding.title, next_step=finding.next_step)
+    return finding and untyped_finding(
+        Severity.WARNING, FROM_TRACE, finding.title, next_step=finding.next_step
+    )
 
 
 def _explain_no_reply_from_outside(path: PathCapture, evidence: LossEvidence) -> Finding:

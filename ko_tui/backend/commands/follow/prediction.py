@@ -8,8 +8,10 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.follow.evidence import nodes_with
 from ko_tui.backend.commands.follow.model import PLACEHOLDER_MAC, PathCapture, cause
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.nodes.daemons import Disconnected, Stuck
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
@@ -63,7 +65,7 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
         )
     title = join(" ", filter(None, (explained.headline, explained.cause)))
     next_step = next(iter(explained.next_steps), "")
-    return Finding(Severity.WARNING, FROM_TRACE, title, next_step=next_step, verdict=explained.effect)
+    return untyped_finding(Severity.WARNING, FROM_TRACE, title, next_step=next_step, verdict=explained.effect)
 
 
 def _is_by_kernel(result: Connection) -> bool:
@@ -142,7 +144,7 @@ def _check_destination_mac(cluster: Cluster, plan: TracePlan) -> Finding | None:
         next_step = tr(
             "If a pod has that address besides its own, reserve it as a virtual IP (Vip) for that pod."
         )
-        return Finding(Severity.WARNING, "follow.no_destination_mac", error.what, next_step=next_step)
+        return untyped_finding(Severity.WARNING, "follow.no_destination_mac", error.what, next_step=next_step)
     return None
 
 

@@ -27,9 +27,11 @@ from ko_tui.backend.commands.query import (
     option,
 )
 from ko_tui.backend.commands.workloads import with_chosen_pods
-from ko_tui.backend.model.finding import Finding, Severity, unread
+from ko_tui.backend.model.finding import Finding, unread
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_whole_path, untraced
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
@@ -174,7 +176,7 @@ def _findings(path: PathCapture) -> Iterator[Finding]:
         yield path.loss
     elif path.refused:
         title = tr("{target} receives the packets and refuses the connection.", target=target)
-        yield Finding(Severity.CRITICAL, "follow.refused", title, facts={"target": target})
+        yield untyped_finding(Severity.CRITICAL, "follow.refused", title, facts={"target": target})
     elif path.sent and (doubt := find_doubt(path)):
         yield doubt
     if path.unexpected_delivery:

@@ -9,10 +9,12 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.commands.follow.model import FAILED_READ
 from ko_tui.backend.model.facts.nodes import TIMEOUT
 from ko_tui.backend.model.facts.stack import Stack
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packets.errors import NoInterface
 from ko_tui.backend.model.packets.targets import find_capture_target
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
 
@@ -64,7 +66,7 @@ class Stacks(dict[str, Stack]):
                 yield
         except KoError as error:
             title = tr("Not checked in {name}", name=name)
-            finding = Finding(Severity.UNKNOWN, FAILED_READ, title, error.what, object=name)
+            finding = untyped_finding(Severity.UNKNOWN, FAILED_READ, title, error.what, object=name)
             (self.unread if unread is None else unread).append(finding)
 
 

@@ -18,10 +18,11 @@ from ko_tui.backend.access.kinds.workloads import DaemonSet
 from ko_tui.backend.access.source import DAEMONSETS, NODES, Cancel
 from ko_tui.backend.commands.drops.rules import DropRule, RuleResolver, stand_in_flow
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
-from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.names.printed_names import whole_name
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.ovn.explain.objects import object_json
 from ko_tui.ovn.explain.row_owners import find_owner
@@ -132,7 +133,9 @@ def decode_acl_sample(cluster: Cluster, text: str) -> DecodedSample:
     rule = None if acl else _dropping_rule(cluster, metadata, datapath_key)
     ok = bool(acl or rule)
     findings = (
-        [] if ok else [Finding(Severity.INFO, "sample.no_owner", tr("No owner found for {text}.", text=text))]
+        []
+        if ok
+        else [untyped_finding(Severity.INFO, "sample.no_owner", tr("No owner found for {text}.", text=text))]
     )
     return DecodedSample(
         metadata, application_id or None, application, datapath, acl, rule, ok=ok, findings=findings

@@ -19,8 +19,10 @@ from ko_tui.backend.commands.query import Frontend, Need, Probe, Query, counting
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.stack import NO_FORWARDING, Stack
-from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, plain_facts, quiet
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.output.kernel_statistics import parse_protocol_statistics
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
@@ -98,7 +100,7 @@ def _cni_configuration(listing: CommandRun, node: str) -> Finding:
     Since Kube-OVN 1.13, kube-ovn-cni does not mount the node's directory, and has an empty one in its place. No run
     can read it there, so the check is skipped: "unknown" would set the exit status of every run.
     """
-    result = partial(Finding, key="cni.configuration", title=tr("CNI configuration"), object=node)
+    result = partial(untyped_finding, key="cni.configuration", title=tr("CNI configuration"), object=node)
     if listing.exit_code != 0:
         return result(Severity.UNKNOWN, evidence=tr("/etc/cni/net.d cannot be read"))
     if not listing.stdout.strip():
@@ -127,7 +129,7 @@ def _cni_configuration(listing: CommandRun, node: str) -> Finding:
 
 
 def _forwarding(stack: Stack) -> Finding:
-    result = partial(Finding, key=NO_FORWARDING, title="ip_forward", object=stack.node)
+    result = partial(untyped_finding, key=NO_FORWARDING, title="ip_forward", object=stack.node)
     forwards = read_or(None, stack.forwards)
     if forwards is None:
         return result(Severity.UNKNOWN, evidence=tr("not readable"))
@@ -144,7 +146,7 @@ def _forwarding(stack: Stack) -> Finding:
 
 def _ipv4_sysctl(content: CommandRun, sysctl: Sysctl, node: str) -> Finding:
     value = content.stdout.strip()
-    result = partial(Finding, key=sysctl.key, title=sysctl.name, object=node, facts={"value": value})
+    result = partial(untyped_finding, key=sysctl.key, title=sysctl.name, object=node, facts={"value": value})
     if value == sysctl.harmful:
         return result(sysctl.severity, evidence=value, next_step=tr(sysctl.advice))
     if value:
@@ -156,7 +158,9 @@ def _ipv4_sysctl(content: CommandRun, sysctl: Sysctl, node: str) -> Finding:
 
 def _checksum_errors(snmp: CommandRun, node: str) -> Finding:
     """Check InCsumErrors in /proc/net/snmp (proc(5))."""
-    result = partial(Finding, key="checksum.errors", title=tr("Checksum errors (InCsumErrors)"), object=node)
+    result = partial(
+        untyped_finding, key="checksum.errors", title=tr("Checksum errors (InCsumErrors)"), object=node
+    )
     counts = parse_protocol_statistics(snmp.stdout)
     if not counts:
         return result(Severity.UNKNOWN, evidence=tr("/proc/net/snmp cannot be read"))
@@ -176,7 +180,7 @@ def _checksum_errors(snmp: CommandRun, node: str) -> Finding:
 
 def _dns_search(resolv_conf: CommandRun, node: str) -> Finding:
     """Check for public search domains."""
-    result = partial(Finding, key="dns.search", title=tr("DNS search domains"), object=node)
+    result = partial(untyped_finding, key="dns.search", title=tr("DNS search domains"), object=node)
     if resolv_conf.exit_code != 0:
         return result(Severity.UNKNOWN, evidence=tr("/etc/resolv.conf cannot be read"))
     lines = [line for line in resolv_conf.stdout.splitlines() if line.startswith(("search", "domain"))]
@@ -195,7 +199,7 @@ def _is_public_domain(domain: str) -> bool:
 
 
 def _security_agents(processes: CommandRun, node: str) -> Finding:
-    result = partial(Finding, key="firewall.agents", title=tr("Security agents"), object=node)
+    result = partial(untyped_finding, key="firewall.agents", title=tr("Security agents"), object=node)
     if processes.exit_code != 0:
         return result(Severity.UNKNOWN, evidence=tr("the process list cannot be read"))
     agents = sorted(
@@ -210,7 +214,7 @@ def _security_agents(processes: CommandRun, node: str) -> Finding:
 
 def _geneve_listener(udp_sockets: Sequence[CommandRun], tunnel_ports: CommandRun, node: str) -> Finding:
     """Check that the kernel (/proc/net/udp) or Open vSwitch (tnl/ports/show) listens on the Geneve port."""
-    result = partial(Finding, key="geneve.port", title=tr("Geneve port (UDP 6081)"), object=node)
+    result = partial(untyped_finding, key="geneve.port", title=tr("Geneve port (UDP 6081)"), object=node)
     program = ""
     if any(f":{GENEVE_PORT:04X} " in table.stdout for table in udp_sockets):
         program = tr("the kernel")

@@ -8,7 +8,9 @@ from ko_tui.backend.access.cluster.node_containers import PLAIN_READ
 from ko_tui.backend.access.cluster.pods import CNI, runs_commands
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
-from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, unread
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, unread
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import tr
 
@@ -55,12 +57,12 @@ def check_all_nodes(
 
 def needs_live_cluster(checks: str) -> Finding:
     """Return the finding that some checks were skipped on a snapshot."""
-    return Finding(Severity.SKIPPED, "saved.cluster", tr("Checks that need a live cluster"), checks)
+    return untyped_finding(Severity.SKIPPED, "saved.cluster", tr("Checks that need a live cluster"), checks)
 
 
 def stopped(evidence: str, **facts: int) -> Finding:
     """Return the finding that the remaining checks were cancelled."""
-    return Finding(Severity.UNKNOWN, "stopped", tr("Other checks"), evidence, facts=facts)
+    return untyped_finding(Severity.UNKNOWN, "stopped", tr("Other checks"), evidence, facts=facts)
 
 
 def _nodes_without_running_pod(cluster: Cluster, pods: Mapping[str, Pod]) -> Iterator[Finding]:

@@ -10,10 +10,12 @@ from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.subnets.counters import LeakedAll, check_count, check_leaks
 from ko_tui.texts.i18n import N_, abbreviate, join, tr
@@ -47,7 +49,7 @@ def _holders(model: Model, subnet: Subnet) -> Iterator[Finding]:
     if holders:
         title = tr("Addresses in use in Subnet {name}", name=subnet.name)
         facts = {"name": subnet.name, "counts": [[use, len(names)] for use, names in holders.items()]}
-        yield Finding(Severity.INFO, "subnet.holders", title, join("; ", counts), facts=facts)
+        yield untyped_finding(Severity.INFO, "subnet.holders", title, join("; ", counts), facts=facts)
 
 
 def _use_of(item: AddressHolder, pods: Mapping[str, Pod]) -> str:

@@ -20,10 +20,11 @@ from ko_tui.backend.commands.status.connections import (
     PodConnections,
     Target,
 )
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import in_brief, pod_finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference

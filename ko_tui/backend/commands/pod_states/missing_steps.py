@@ -12,7 +12,8 @@ from ko_tui.backend.commands.pod_states.pod_network import GRACE_SECONDS, brief_
 from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.facts.clock import scheduled_seconds
-from ko_tui.backend.model.finding import PASSED, Finding
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import PASSED
 from ko_tui.backend.model.shared_facts import survey_fact
 from ko_tui.backend.network.subnets.refusals.subject import MAX_EXPLAINED, workloads_in_turn
 from ko_tui.errors import KoError

@@ -39,11 +39,13 @@ from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.pod_events import PULLING, last_kubelet_event, waits_for_kubelet
 from ko_tui.backend.model.facts.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
-from ko_tui.backend.model.finding import Finding, Report, Severity, caused_by, plain_facts
-from ko_tui.backend.model.findings import PodFinding, finding_of, in_brief, pod_finding
+from ko_tui.backend.model.finding import Finding, Report, caused_by, plain_facts
+from ko_tui.backend.model.findings import Brief, finding_of, in_brief, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.network.control_plane.empty_database import check_contents
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.daemon_errors import with_pod_log
@@ -103,7 +105,7 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
         )
         return Report(
             tr("{text}.", text=title),
-            [Finding(Severity.INFO, "pod.outside", title, why, "", advice, facts={"name": nic.key})],
+            [untyped_finding(Severity.INFO, "pod.outside", title, why, "", advice, facts={"name": nic.key})],
         )
     is_new = not pod.ip and 0 < scheduled_seconds(cluster, pod) < GRACE_SECONDS
     done: dict[Finding, Finding] = {}  # by the step without its facts: some are the same for every NIC
@@ -123,7 +125,7 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
                     failure_headline(nic, cause),
                     [*_without_blamed_subnet(done.values(), cause), cause, *failed[1:]],
                 )
-            done.setdefault(replace(step, facts={}), step)
+            done.setdefault(untyped_replace(step, facts={}), step)
     except KoError as error:
         step = _unreadable_step(pod, error)
         return Report(failure_headline(nic, step), [*done.values(), step])
@@ -134,7 +136,7 @@ def _still_starting(step: Finding) -> Finding:
     """Return a missing step of a new pod, for which no cause was found, as unknown."""
     title = tr("it was scheduled only seconds ago")
     advice = tr("Check again in a few seconds.")
-    return Finding(Severity.UNKNOWN, RowState.STARTING.key, title, step.title, next_step=advice)
+    return untyped_finding(Severity.UNKNOWN, RowState.STARTING.key, title, step.title, next_step=advice)
 
 
 def containers_step(cluster: Cluster, nic: Endpoint) -> Finding:
@@ -143,7 +145,7 @@ def containers_step(cluster: Cluster, nic: Endpoint) -> Finding:
     advice = tr(StartFailed.advice, namespace=nic.namespace, name=nic.name)
     state = why_not_running(pod.raw) if pod else ""
     title = tr("its containers have not started")
-    return Finding(Severity.UNKNOWN, RowState.CONTAINERS.key, title, state, next_step=advice)
+    return untyped_finding(Severity.UNKNOWN, RowState.CONTAINERS.key, title, state, next_step=advice)
 
 
 def _rated_for_pod(cause: Finding) -> Finding:
@@ -197,7 +199,7 @@ def _with_port(pod: Pod, nic: Endpoint) -> Endpoint:
 
 def passed_step(key: str, title: str, evidence: str, **facts: str) -> Finding:
     """Return a step that is done."""
-    return Finding(Severity.OK, key, title, evidence, facts=facts)
+    return untyped_finding(Severity.OK, key, title, evidence, facts=facts)
 
 
 def brief_step(step: Finding) -> Finding:
@@ -242,7 +244,7 @@ def _unreadable_step(pod: Pod, error: KoError) -> Finding:
     """
     is_cause = isinstance(error, OvsNotReadyError) and not pod.ip
     severity = Severity.CRITICAL if is_cause else Severity.UNKNOWN
-    return Finding(severity, "pod.part", error.what, next_step=error.next_step)
+    return untyped_finding(severity, "pod.part", error.what, next_step=error.next_step)
 
 
 def _steps(
@@ -284,7 +286,7 @@ def _started_step(cluster: Cluster, pod: Pod) -> Finding:
         namespace=pod.namespace,
         name=pod.name,
     )
-    return Finding(Severity.CRITICAL, "pod.started", title, "", effect, advice, facts=facts)
+    return untyped_finding(Severity.CRITICAL, "pod.started", title, "", effect, advice, facts=facts)
 
 
 def _address_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
@@ -300,11 +302,13 @@ def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
         title = tr("{name} is not scheduled to a node", **facts)
         advice = tr("Its events may show more: kubectl describe pod -n {namespace} {name}", **facts)
         brief = tr("not scheduled to a node")
-        return PodFinding(Severity.CRITICAL, "pod.node", title, why, "", advice, facts=facts, brief=brief)
+        return untyped_finding(Severity.CRITICAL, "pod.node", title, why, "", advice, facts=facts).having(
+            Brief(brief)
+        )
     try:
         node = Node(cluster.source.get(NODES, "", nic.node))
     except NotFoundError:
-        return Finding(
+        return untyped_finding(
             Severity.CRITICAL,
             "pod.missing_node",
             tr("Node {node} does not exist", node=nic.node),
@@ -353,7 +357,9 @@ def _unwritten_step(facts: dict[str, str]) -> Finding:
     title = tr("kube-ovn-controller has not written {name}", **facts)
     effect = tr("kube-ovn-cni is waiting for it.")
     advice = N_("Read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=200")
-    return Finding(Severity.CRITICAL, "pod.written", title, "", effect, tr(advice, **facts), facts=facts)
+    return untyped_finding(
+        Severity.CRITICAL, "pod.written", title, "", effect, tr(advice, **facts), facts=facts
+    )
 
 
 def _subnet_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
@@ -474,7 +480,9 @@ def _plugin_step(model: Model, pod: Pod, messages: ComponentMessages) -> Finding
         if is_of_other_plugin
         else tr(NeverPlugged.advice, node=pod.node)
     )
-    step = Finding(Severity.CRITICAL, SetupFailed.key, title, error, next_step=advice, facts={"error": error})
+    step = untyped_finding(
+        Severity.CRITICAL, SetupFailed.key, title, error, next_step=advice, facts={"error": error}
+    )
     return step if is_of_other_plugin else _with_advice_of_error(step, error)
 
 
@@ -497,5 +505,7 @@ def _component_down(cluster: Cluster, component: str, replicas: Sequence[Pod]) -
         facts = plain_facts({"name": component, "why": why, "namespace": cluster.namespace})
         title = tr("{name} is not ready", **facts)
         advice = tr("Check its pods: kubectl get pods -n {namespace} -o wide -l app={name}", **facts)
-        finding = Finding(Severity.CRITICAL, "pod.component", title, why, next_step=advice, facts=facts)
+        finding = untyped_finding(
+            Severity.CRITICAL, "pod.component", title, why, next_step=advice, facts=facts
+        )
         yield with_pod_log(current_model(cluster), finding, component, replicas)

@@ -11,9 +11,11 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.simulator import load_simulator
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.port_acls import AttachedAcl, PortAcls
@@ -113,7 +115,7 @@ def _note(nic: Endpoint, policies: Sequence[ObjectRef], direction: str) -> Findi
     advice = N_("See which sources can connect: ko-tui why {pod}:PORT")
     if direction == "egress":
         advice = N_("Check a connection: ko-tui trace {pod} DESTINATION:PORT")
-    return Finding(
+    return untyped_finding(
         Severity.INFO,
         BLOCKED,
         tr(_TITLES[direction], name=abbreviate(with_kinds, MAX_NAMED)),
@@ -130,4 +132,4 @@ def _unchecked_policy(cluster: Cluster, endpoint: Endpoint) -> Finding | None:
         return None
     name = (*ingress, *egress)[0]
     title = tr("NetworkPolicy {name} is not checked (--enable-np=false)", name=name)
-    return Finding(Severity.UNKNOWN, UNCHECKED_POLICY, title, facts={"name": name})
+    return untyped_finding(Severity.UNKNOWN, UNCHECKED_POLICY, title, facts={"name": name})

@@ -19,11 +19,13 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.doubts import STALE
 from ko_tui.backend.model.facts.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
-from ko_tui.backend.model.finding import RANK, Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import cluster_findings, finding_of, in_brief, is_of_problem, pod_finding
 from ko_tui.backend.model.problem import Cost, Problem, Subject
 from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.model.severity import RANK, Severity
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.difference import differences_in
@@ -148,7 +150,9 @@ def _named_pod(problem: Problem) -> str | None:
 
 
 def _unread(source: str, reason: str) -> Finding:
-    return replace(RowState.UNREAD.with_details(reason, name=tr(source)), facts={"name": english(source)})
+    return untyped_replace(
+        RowState.UNREAD.with_details(reason, name=tr(source)), facts={"name": english(source)}
+    )
 
 
 def _hides_problems(subject: Subject | None, error: UnreadError) -> bool:
@@ -210,7 +214,9 @@ class EndpointTraces(Struct, frozen=True, dict=True):
             return self.connections.crashes[0]
         if self.connections and self.connections.not_checked:
             return _unread(CONNECTIONS, self.connections.not_checked)
-        return Finding(Severity.UNKNOWN, STALE, tr("OVN data may be stale")) if self.is_stale else None
+        return (
+            untyped_finding(Severity.UNKNOWN, STALE, tr("OVN data may be stale")) if self.is_stale else None
+        )
 
     @cached_property
     def _failed(self) -> Mapping[str, Sequence[Finding]]:

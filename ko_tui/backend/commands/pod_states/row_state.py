@@ -3,8 +3,10 @@
 from enum import Enum
 from functools import cache
 
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.texts.i18n import N_, current_language, tr
-lazy from ko_tui.backend.model.finding import Finding, Severity, plain_facts
+lazy from ko_tui.backend.model.finding import Finding, plain_facts
+lazy from ko_tui.backend.model.severity import Severity
 
 CELL_TITLES = {
     "port": N_("PORT"),
@@ -52,7 +54,9 @@ class RowState(Enum):
     def with_details(self, evidence: str = "", **facts: str) -> Finding:
         """Return it with its evidence, and with the values of its title."""
         key, severity, title = self.value
-        return Finding(Severity(severity), key, tr(title, **facts), evidence, facts=plain_facts(facts))
+        return untyped_finding(
+            Severity(severity), key, tr(title, **facts), evidence, facts=plain_facts(facts)
+        )
 
 
 @cache

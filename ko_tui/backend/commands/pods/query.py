@@ -21,7 +21,7 @@ from ko_tui.backend.model.crashes import (
     Crash,
     without_repeated_crashes,
 )
-from ko_tui.backend.model.finding import PASSED, RANK, Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import omitted_finding
 from ko_tui.backend.model.names.lookup import inventory_in
 from ko_tui.backend.model.names.selection import (
@@ -31,6 +31,7 @@ from ko_tui.backend.model.names.selection import (
     pod_filter,
 )
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.severity import PASSED, RANK, Severity
 from ko_tui.backend.model.vms.endpoints import with_guests
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import N_, english, join, tr

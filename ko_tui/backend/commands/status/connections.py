@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.model.crashes import (
     Crash,
 )
-from ko_tui.backend.model.finding import Severity
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.texts.i18n import N_, abbreviate, join, tr
 

@@ -21,9 +21,11 @@ from ko_tui.backend.model.crashes import (
     findings_of,
     without_repeated_crashes,
 )
-from ko_tui.backend.model.finding import RANK, Finding, Severity, caused_by, causes_first, plain_facts
+from ko_tui.backend.model.finding import Finding, caused_by, causes_first, plain_facts
 from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.problem import ObservedLoss, Problem
+from ko_tui.backend.model.severity import RANK, Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.harm.notes import HarmlessDifference
@@ -258,7 +260,7 @@ def _finding(failures: Sequence[PodConnection], root: Finding | None) -> Finding
     named = abbreviate(pods, MAX_NAMED)
     facts = {"count": len(pods), "pods": named, "why": first.why, "reason": first.reason}
     facts |= {"targets": targets, "objects": pods, **first.packet}
-    finding = Finding(
+    finding = untyped_finding(
         first.severity,
         CLUSTER_KEYS[targets[0]],
         _title(first, len(pods), targets),
@@ -297,7 +299,7 @@ def pod_state(target: Target, failure: ConnectionSummary) -> Finding | None:
     next_hop = cause.detail.rpartition(" via ")[2] if failure.reason == "misrouted" else ""
     facts = {"why": failure.why, "hop": next_hop, "name": cause.path, **failure.packet}
     title = _pod_title(target, failure, next_hop)
-    return Finding(
+    return untyped_finding(
         failure.severity,
         POD_KEYS[target],
         tr(title, **facts),
@@ -332,7 +334,7 @@ def unverified_states(connections: PodConnections) -> dict[str, Finding]:
                 names.setdefault(pod, []).append(tr(TARGET_NAMES[check.target]))
     title = N_("not checked: {names}")
     return {
-        pod: Finding(
+        pod: untyped_finding(
             Severity.UNKNOWN if pod in unread else Severity.INFO,
             UNVERIFIED,
             join(

@@ -14,6 +14,7 @@ from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.session_state import TracedExplanations, state_since_refresh
 from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.nodes.pinger import PingerProblem
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
@@ -72,4 +73,4 @@ def _with_trace(loss: Finding, verdict: Finding) -> Finding:
     else:
         seen = tr("No cause was found. Check the target and the physical network.")
     evidence = join(" ", filter(None, (seen, loss.evidence)))
-    return replace(loss, evidence=evidence, facts={**loss.facts, "traced": verdict.key})
+    return untyped_replace(loss, evidence=evidence, facts={**loss.facts, "traced": verdict.key})

@@ -16,11 +16,13 @@ from ko_tui.backend.model.facts.drop_counters import NodeCounters
 from ko_tui.backend.model.facts.members import describe_unreached
 from ko_tui.backend.model.facts.nodes import CONNECTED
 from ko_tui.backend.model.facts.pinger_output import ProbeKind
-from ko_tui.backend.model.finding import NOTES, RANK, Finding, Severity, is_consequence
+from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.findings import join_first, omitted_finding
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
+from ko_tui.backend.model.severity import NOTES, RANK, Severity
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import Untranslated
@@ -224,7 +226,9 @@ class Health(Struct, frozen=True):
     def comparison_notes(self) -> list[Finding]:
         """What was not compared, and what is in progress. Neither changes the verdict."""
         notes = [
-            Finding(Severity.SKIPPED, "comparison.unchecked", tr("OVN rows of {kinds}", kinds=kinds), reason)
+            untyped_finding(
+                Severity.SKIPPED, "comparison.unchecked", tr("OVN rows of {kinds}", kinds=kinds), reason
+            )
             for kinds, reason in self.not_checked
         ]
         if objects := self.in_progress:
@@ -235,7 +239,7 @@ class Health(Struct, frozen=True):
             )
             facts = {"count": len(objects), "objects": objects}
             seen = join_first(objects, ", ")
-            notes.append(Finding(Severity.INFO, "comparison.in_progress", title, seen, facts=facts))
+            notes.append(untyped_finding(Severity.INFO, "comparison.in_progress", title, seen, facts=facts))
         return notes
 
     @property

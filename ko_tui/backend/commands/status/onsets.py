@@ -7,8 +7,9 @@ from ko_tui.backend.model.ages import last_edit
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.facts.clock import cluster_now, unix_time
-from ko_tui.backend.model.finding import NOTES, Finding, as_new, causes_first, is_consequence
+from ko_tui.backend.model.finding import Finding, as_new, causes_first, is_consequence
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import NOTES
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.objects.readiness import NatUnready, Unready
@@ -17,7 +18,7 @@ _OF_CONDITIONS = (NotReady.key, Unready.key, NatUnready.key, PodFails.key)
 
 
 def with_onsets(cluster: Cluster, findings: Sequence[Finding]) -> list[Finding]:
-    """Return findings in order, with the fact NEW_SINCE if what they were read from has just changed."""
+    """Return findings in order, as new if what they were read from has just changed."""
     model = current_model(cluster)
     now = cluster_now(cluster)
     return causes_first([as_new(finding, _changed_at(model, finding), now) for finding in findings])

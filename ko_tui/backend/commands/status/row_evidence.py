@@ -5,8 +5,6 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from msgspec.structs import replace
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import EVENTS
@@ -15,6 +13,7 @@ from ko_tui.backend.model.facts.pod_messages import controller_errors, is_failed
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.session_state import Explanations, state_since_refresh
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.difference import Difference, northbound_history
 from ko_tui.backend.network.objects.subject import kubectl_command
 from ko_tui.ovn.object_ref import ObjectRef
@@ -83,7 +82,7 @@ def _add_evidence(cluster: Cluster, finding: Finding, difference: Difference) ->
         and written_at <= difference.changed_at
     ):
         next_step = _retry_advice(finding, difference.owner, is_certain=evidence.has_history)
-    return replace(finding, evidence=join(". ", sentences), next_step=next_step, facts=facts)
+    return untyped_replace(finding, evidence=join(". ", sentences), next_step=next_step, facts=facts)
 
 
 def _retry_advice(finding: Finding, owner: ObjectRef, *, is_certain: bool) -> str:

@@ -14,11 +14,13 @@ from ko_tui.backend.model.crashes import (
     findings_of,
     without_repeated_crashes,
 )
-from ko_tui.backend.model.finding import Finding, Severity, caused_by, causes_first
+from ko_tui.backend.model.finding import Finding, caused_by, causes_first
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Layer, Problem
 from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.control_plane.components import Unavailable, VersionSkew
 from ko_tui.backend.network.control_plane.leaders import SeveralEndpoints
 from ko_tui.backend.network.control_plane.placement import OmitsNode
@@ -77,7 +79,7 @@ def passed_checks(health: Health) -> Iterator[Finding]:
         if not component.lacks_pods and component.name not in faulty:
             facts = {"name": component.name, "available": component.available, "wanted": component.wanted}
             evidence = tr("{available} of {wanted} ready", **facts)
-            yield Finding(Severity.OK, Unavailable.key, component.name, evidence, facts=facts)
+            yield untyped_finding(Severity.OK, Unavailable.key, component.name, evidence, facts=facts)
     yield from _passed_database_checks(health)
     yield from health.comparison_notes or _passed_comparison(health)
     yield from filter(None, [health.omitted_note])
@@ -90,13 +92,15 @@ def passed_checks(health: Health) -> Iterator[Finding]:
             facts = {"node": chassis.node, "address": chassis.tunnel_ip}
             title = tr("Node {node}", **facts)
             evidence = tr("ready, registered with {address}", **facts)
-            yield Finding(Severity.OK, NotReady.key, title, evidence, object=chassis.node, facts=facts)
+            yield untyped_finding(
+                Severity.OK, NotReady.key, title, evidence, object=chassis.node, facts=facts
+            )
     if health.connections:
         for check in health.connections.checks:
             if check.reached and not (check.failed or check.partly):
                 yield _passed_connections(check)
     if PORTS not in health.unread and not any(map(_stops_a_port, health.checked.problems)):
-        yield Finding(Severity.OK, Unbound.key, tr("Pod ports"), tr("all bound to a node"))
+        yield untyped_finding(Severity.OK, Unbound.key, tr("Pod ports"), tr("all bound to a node"))
 
 
 def _stops_a_port(problem: Problem) -> bool:
@@ -108,14 +112,14 @@ def _stops_a_port(problem: Problem) -> bool:
 def _passed_comparison(health: Health) -> Iterator[Finding]:
     is_read = health.unread.keys().isdisjoint((CHASSIS, PORTS)) and not uncompared(health.checked)
     if is_read and not any(item.is_fault for item in health.differences):
-        yield Finding(Severity.OK, "comparison.equal", tr("OVN matches the Kubernetes objects"))
+        yield untyped_finding(Severity.OK, "comparison.equal", tr("OVN matches the Kubernetes objects"))
 
 
 def _passed_connections(check: TargetCheck) -> Finding:
     """Return a check without a fault. If it does not cover all pods, its evidence accounts for the others."""
     facts = {"reached": check.reached, "total": check.traced, "outcome": Outcome.ALLOWED.value}
     counts = tr("{reached:,} of {total:,}", **facts)
-    finding = Finding(
+    finding = untyped_finding(
         Severity.OK, CLUSTER_KEYS[check.target], tr(_REACHED[check.target]), counts, facts=facts
     )
     if check.reached == check.traced:
@@ -131,12 +135,14 @@ def _passed_database_checks(health: Health) -> Iterator[Finding]:
         if len(endpoint.addresses) == 1:
             facts = {"services": endpoint.service, "evidence": endpoint.addresses[0]}
             title = tr("Service {services}", **facts)
-            yield Finding(Severity.OK, SeveralEndpoints.key, title, endpoint.addresses[0], facts=facts)
+            yield untyped_finding(
+                Severity.OK, SeveralEndpoints.key, title, endpoint.addresses[0], facts=facts
+            )
     for database, members in health.plane.members.items():
         for member in members:
             if member.is_healthy:
                 role = member.status.role or member.status.kind
                 facts = {"name": SCHEMA[database], "role": role}
-                yield Finding(
+                yield untyped_finding(
                     Severity.OK, BadStatus.key, SCHEMA[database], role, object=member.pod, facts=facts
                 )

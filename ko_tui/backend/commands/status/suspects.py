@@ -12,8 +12,8 @@ from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.model.facts.chassis import ChassisTable
 from ko_tui.backend.model.facts.events import node_warnings
 from ko_tui.backend.model.facts.nodes import current_chassis
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.controller import PodWaits
 from ko_tui.backend.network.control_plane.subject import PlaneSubject

@@ -12,6 +12,7 @@ from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdated
 from ko_tui.backend.paths.hops import Hop
@@ -112,7 +113,9 @@ def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding 
         **loss.facts,
         "last_seen": {"kind": point.kind, "node": point.node, "name": point.name},
     }
-    return replace(loss, title=join(" ", filter(None, (seen, loss.title))), facts=facts, verdict=Effect.STOPS)
+    return untyped_replace(
+        loss, title=join(" ", filter(None, (seen, loss.title))), facts=facts, verdict=Effect.STOPS
+    )
 
 
 def _unexplained(path: PathCapture) -> Finding:

@@ -11,12 +11,14 @@ from ko_tui.backend.commands.trace.path_objects import deciding_objects, is_filt
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import RECENT_SECONDS, recent_edit
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.problem import ObjectKey
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.model import CHANGE_NOTE
@@ -88,7 +90,7 @@ def change_notes(
     notes = [info_note(CHANGE_NOTE, text) for text in texts]
     if logged is None and model.cluster.live:
         title = tr("Recent changes in OVN were not read. To read them: ko-tui changes")
-        notes.append(Finding(Severity.UNKNOWN, CHANGES_UNREAD, title))
+        notes.append(untyped_finding(Severity.UNKNOWN, CHANGES_UNREAD, title))
     return notes
 
 

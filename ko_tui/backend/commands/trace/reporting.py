@@ -13,6 +13,7 @@ from ko_tui.backend.commands.trace.reports import (
     TraceOrigin,
     TraceReport,
 )
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.explanation import why_not
 from ko_tui.backend.paths.connection.judge import path_outcome
@@ -75,7 +76,7 @@ def _renumbered(datapath: DatapathTrace, stages: Sequence[ExplainedStage]) -> Da
         for each in datapath.passes
     ]
     findings = [
-        replace(each, facts={**each.facts, "stage": listed(each.facts["stage"])})
+        untyped_replace(each, facts={**each.facts, "stage": listed(each.facts["stage"])})
         for each in datapath.findings
     ]
     return replace(datapath, passes=passes, findings=findings)

@@ -18,14 +18,16 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import SHARED_COMPONENTS
 from ko_tui.backend.model.facts.rejected_flows import releases
-from ko_tui.backend.model.finding import RANK, Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import add_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.problem import Cost, ObjectKey, Problem
+from ko_tui.backend.model.severity import RANK, Severity
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.dependency_checks import RelatedProblems, first_findings, related_problems
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Port
@@ -97,7 +99,7 @@ def _problem_notes(
         if roots[0].key not in known and (label := _label(model, roots, effects, on_path, bool(caused))):
             (finding,) = first_findings(model, roots)
             facts = {**finding.facts, CAUSE_OF: caused} if caused else finding.facts
-            notes.append(replace(finding, title=tr(label, text=finding.title), facts=facts))
+            notes.append(untyped_replace(finding, title=tr(label, text=finding.title), facts=facts))
     notes.sort(key=lambda note: (CAUSE_OF not in note.facts, RANK[note.severity]))
     return [
         *(replace(note, severity=Severity.WARNING) for note in notes),

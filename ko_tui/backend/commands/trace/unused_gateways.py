@@ -14,11 +14,13 @@ from ko_tui.backend.access.kinds.ovn_nat import OvnFip, OvnSnatRule
 from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem, noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_if_available
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.daemon_errors import controller_error
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
@@ -124,7 +126,7 @@ def _note(model: Model, trace: TracedPacket, item: TypedObject) -> Finding:
     else:
         why = tr("No route or policy leads the packet there.")
     title = tr("{kind} {path} selects {pod}, but was not used.", pod=trace.source.display_key, **values)
-    return Finding(
+    return untyped_finding(
         Severity.INFO if item.is_ready else Severity.WARNING,
         UNUSED_GATEWAY,
         join(" ", (title, why)),

@@ -30,7 +30,6 @@ from ko_tui.backend.commands.whois.owners import (
 )
 from ko_tui.backend.commands.workloads import choose_pod
 from ko_tui.backend.model.facts.port_bindings import port_bindings
-from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.flows.named_sets import NamedSet, find_sets
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_subject
@@ -42,7 +41,9 @@ from ko_tui.backend.model.names.syntax import (
     parse_resource,
     split_destination,
 )
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.addresses import in_networks, in_ranges, parse_networks, split_addresses
@@ -297,9 +298,11 @@ def _result(
     exits: Sequence[VpcExit] = (),
 ) -> WhoisResult:
     ok = None if problems and not owners else bool(owners)
-    findings = [Finding(Severity.UNKNOWN, "unread", problem) for problem in problems]
+    findings = [untyped_finding(Severity.UNKNOWN, "unread", problem) for problem in problems]
     if ok is False:
-        findings.append(Finding(Severity.INFO, "whois.no_owner", tr("No owner found for {text}.", text=text)))
+        findings.append(
+            untyped_finding(Severity.INFO, "whois.no_owner", tr("No owner found for {text}.", text=text))
+        )
     return WhoisResult(text, owners, subnets, exits, problems, ok=ok, findings=findings)
 
 

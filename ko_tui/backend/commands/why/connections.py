@@ -22,8 +22,10 @@ from ko_tui.backend.commands.trace.unused_gateways import unused_gateway_notes
 from ko_tui.backend.commands.why.doubts import coverage_notes
 from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.finding import Finding, Severity, quiet
+from ko_tui.backend.model.finding import Finding, quiet
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
@@ -160,11 +162,11 @@ def _loss_step(target: Target, failure: ConnectionSummary) -> Finding:
     """Return the finding for a loss."""
     if failure.is_intended and target == "gateway":
         title = tr("a policy blocks pings to its gateway {address}", address=failure.request.destination)
-        return Finding(Severity.INFO, POD_KEYS["gateway"], title, failure.why, facts=failure.packet)
+        return untyped_finding(Severity.INFO, POD_KEYS["gateway"], title, failure.why, facts=failure.packet)
     state = pod_state(target, failure)
     if state is None:
         return _reached(target, Outcome.BLOCKED, Outcome.BLOCKED.headline(failure.why))
-    return replace(
+    return untyped_replace(
         state,
         next_step=advice_for_loss(failure),
         facts={**state.facts, "reason": failure.reason, "why": english(failure.why)},
@@ -192,7 +194,7 @@ def _outside_steps(followed: Sequence[_Followed]) -> Iterator[Finding]:
     yield from _other_steps("outside", others)
     for each in lost:
         summary = each.summary
-        yield Finding(
+        yield untyped_finding(
             Severity.INFO if each.is_unrouted or summary.outcome is Outcome.BLOCKED else Severity.WARNING,
             NO_WAY_OUT,
             tr("cannot reach external addresses such as {address}", address=each.address),
@@ -242,7 +244,7 @@ def _reached(target: Target | Purpose, outcome: Outcome, evidence: str) -> Findi
 
 def _unverified(target: Target | Purpose, why: str, *, is_unread: bool = False) -> Finding:
     name = tr("external addresses") if target == "outside" else tr(TARGET_PHRASES[target])
-    return Finding(
+    return untyped_finding(
         Severity.UNKNOWN if is_unread else Severity.INFO,
         PATH_NOT_CHECKED,
         tr("The path to {name} was not checked", name=name),

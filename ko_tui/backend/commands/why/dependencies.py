@@ -8,9 +8,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.commands.report_result import ReportResult, report_result
-from ko_tui.backend.model.finding import Finding, Report, Severity
+from ko_tui.backend.model.finding import Finding, Report
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.dependency_checks import RelatedProblems, first_findings
 from ko_tui.backend.network.objects.subject import needs_network
 from ko_tui.texts.i18n import tr

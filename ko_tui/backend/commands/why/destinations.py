@@ -17,11 +17,13 @@ from ko_tui.backend.model.facts.traffic import (
     incoming_traffic,
     outgoing_traffic,
 )
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.failures import find_failure, in_state, recent_successes, unaccepted
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
@@ -79,7 +81,10 @@ def destination_steps(
     title = tr("Its recent connections were not all read")
     return [
         *steps,
-        *(Finding(Severity.INFO, "traffic.unread", title, error.what) for error in traffic.unread[:1]),
+        *(
+            untyped_finding(Severity.INFO, "traffic.unread", title, error.what)
+            for error in traffic.unread[:1]
+        ),
     ]
 
 
@@ -96,7 +101,7 @@ def unaccepted_connections(model: Model, server: Endpoint) -> Iterator[Finding]:
     """Yield a finding if connections wait in the queue of a pod's listener."""
     seen = incoming_traffic(model, server).connections if server.node else ()
     if waiting := unaccepted(seen):
-        yield Finding(
+        yield untyped_finding(
             Severity.WARNING,
             UNACCEPTED,
             tr(
@@ -142,7 +147,7 @@ def _traced_step(result: Connection, request: TraceRequest, own: Traffic) -> Ite
 
 def _step(name: str, seen: str, summary: ConnectionSummary, *, has_cause: bool = True) -> Finding:
     is_certain = summary.outcome is not Outcome.BLOCKED and not summary.is_partial
-    return Finding(
+    return untyped_finding(
         Severity.CRITICAL if is_certain else Severity.WARNING,
         FAILING_DESTINATION,
         tr("{pod} is failing to reach {name}: {text}", pod=summary.request.source, name=name, text=seen),

@@ -5,8 +5,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.commands.why.sources import SourcesResult
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.network.services.backends import backends_in
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.network.settings.fields import MAX_LISTED
@@ -24,7 +26,7 @@ def endpoints_finding(cluster: Cluster, service: Endpoint, result: SourcesResult
     facts = {"name": service.title, "count": len(names), "ready": len(names) - len(unready)}
     title = tr("Service {name} has {ready} of {count} endpoints ready.", **facts)
     evidence = tr("Not ready: {names}.", names=abbreviate(unready, MAX_LISTED)) if unready else ""
-    finding = Finding(Severity.INFO, ENDPOINTS, title, evidence, facts=facts)
+    finding = untyped_finding(Severity.INFO, ENDPOINTS, title, evidence, facts=facts)
     best = result.sample or _best_source(result)
     return _with_connection(finding, best) if best and facts["ready"] else finding
 
@@ -45,7 +47,7 @@ def _with_connection(finding: Finding, best: ConnectionSummary) -> Finding:
         text = N_("{pod} reaches only {count} of them.") if reached else N_("{pod} reaches none of them.")
     else:
         return finding
-    return replace(
+    return untyped_replace(
         finding,
         severity=severity,
         title=join(" ", (finding.title, tr(text, pod=best.request.source, count=reached))),

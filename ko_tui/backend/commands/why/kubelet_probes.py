@@ -11,9 +11,11 @@ from ko_tui.backend.access.kinds.workloads import DaemonSet
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.controller import controller_container
 from ko_tui.backend.model.facts.controller_flags import tproxy_flag
-from ko_tui.backend.model.finding import RANK, Finding, Severity, plain_facts
+from ko_tui.backend.model.finding import Finding, plain_facts
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import RANK, Severity
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -38,7 +40,7 @@ def readiness_findings(model: Model, pod: Pod, cancel: Cancel) -> list[Finding]:
     probes = list({probe.port: probe for probe in _probes(model, pod)}.values())[:MAX_PROBES]
     if pod.host_network or not (probes and pod.ip):
         title = tr("it has no probe that passes through OVN")
-        return [Finding(Severity.INFO, NOT_READY, title, why_not_running(pod.raw), object=pod.key)]
+        return [untyped_finding(Severity.INFO, NOT_READY, title, why_not_running(pod.raw), object=pod.key)]
     family = 6 if ":" in pod.ip else 4
     requests = [
         TraceRequest(f"node/{pod.node}", pod.key, Protocol.TCP, probe.port, family=family, engine="local")
@@ -97,4 +99,6 @@ def _finding(model: Model, pod: Pod, probe: _KubeletProbe, summary: ConnectionSu
     facts = {"pod": pod.key, "probe": probe.field, "port": probe.port, "node": pod.node}
     title = tr("its {probe} from {node} to TCP {port} {result}", result=tr(result), **facts)
     advice = advice if severity is Severity.CRITICAL else ""
-    return Finding(severity, NOT_READY, title, why, "", advice, pod.key, plain_facts(facts), summary.cause)
+    return untyped_finding(
+        severity, NOT_READY, title, why, "", advice, pod.key, plain_facts(facts), summary.cause
+    )

@@ -18,9 +18,11 @@ from ko_tui.backend.commands.status.tracing import MAX_SERVERS, dns_servers
 from ko_tui.backend.commands.trace.resolver import name_servers
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError, read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.paths.trace.next_hop import gateway_in_use
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -100,7 +102,7 @@ class PodNeeds:
                 namespace=pod.namespace,
                 name=pod.name,
             )
-            yield Finding(
+            yield untyped_finding(
                 Severity.UNKNOWN,
                 "pod.resolver",
                 tr("Its name server is not known"),

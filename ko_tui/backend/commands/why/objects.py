@@ -40,15 +40,17 @@ from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import created_by
-from ko_tui.backend.model.finding import RANK, Finding, Report, Severity, causes_first, is_consequence
+from ko_tui.backend.model.finding import Finding, Report, causes_first, is_consequence
 from ko_tui.backend.model.findings import add_unread, cluster_findings, finding_of, noting_unread
 from ko_tui.backend.model.links import is_missing
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.syntax import kind_of, kinds_named
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Cost, ObjectKey
+from ko_tui.backend.model.severity import RANK, Severity
 from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.dependency_checks import RelatedProblems, related_problems
 from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.nodes.pinger import DNS_SERVICE
@@ -143,7 +145,9 @@ def check_object(
     if any((item.kind, item.key) in each.objects(model) for each in (*result.passing, *result.expected)):
         title = tr("{kind} {name} has just changed", kind=item.kind, name=item.key)
         checks.append(
-            Finding(Severity.UNKNOWN, "object.changing", title, next_step=tr("Check again in a few seconds."))
+            untyped_finding(
+                Severity.UNKNOWN, "object.changing", title, next_step=tr("Check again in a few seconds.")
+            )
         )
     faults = (check for check in checks if RANK[check.severity] < RANK[Severity.INFO])
     worst = next(chain(faults, (check for check in checks if check.key in CLUSTER_KEYS.values())), None)
@@ -163,7 +167,7 @@ def _not_created(model: Model, item: TypedObject) -> list[Finding]:
     text = N_("{kind} {name} has no effect: its {target} {key} does not exist")
     advice = tr(SEE_CONTROLLER_LOG, namespace=model.namespace, name=item.name)
     return [
-        Finding(
+        untyped_finding(
             Severity.WARNING,
             "object.not_created",
             tr(text, kind=item.kind, name=item.key, target=kind, key=key),
@@ -193,7 +197,7 @@ def _deletion(model: Model, item: TypedObject, checks: Sequence[Finding]) -> Ite
     """Yield what an object waits for if it is being deleted, and that has not taken too long yet."""
     if item.is_terminating and all(check.key != StuckDeletion.key for check in checks):
         title = tr("{kind} {name} is being deleted", kind=item.kind, name=item.key)
-        yield Finding(Severity.UNKNOWN, StuckDeletion.key, title, deletion_obstacle(model, item)[1])
+        yield untyped_finding(Severity.UNKNOWN, StuckDeletion.key, title, deletion_obstacle(model, item)[1])
 
 
 def _connection_checks(
@@ -212,7 +216,9 @@ def _connection_checks(
         findings.append(passed_step("pod.traced", tr(STEP_NAMES[check.target]), text, outcome=outcome.value))
     if why := why_unfinished(traced):
         findings.append(
-            Finding(Severity.UNKNOWN, UNVERIFIED, tr("Some connections of its pods were not checked"), why)
+            untyped_finding(
+                Severity.UNKNOWN, UNVERIFIED, tr("Some connections of its pods were not checked"), why
+            )
         )
     return findings
 
@@ -224,9 +230,9 @@ def _description(item: TypedObject) -> Iterator[Finding]:
     policy = decode_policy(item.kind, item.raw) if item.kind in POLICY_KINDS else None
     rows = [(tr("Selects"), describe_subject(policy))] if policy else []
     rows += ((tr("Rule"), text) for text in (summarize_rules(policy) if policy else ()))
-    yield from (Finding(Severity.OK, "object.rule", label, text) for label, text in rows if text)
+    yield from (untyped_finding(Severity.OK, "object.rule", label, text) for label, text in rows if text)
     if not any(text for _, text in rows):
-        yield Finding(Severity.OK, "object.created", tr("Created"), item.metadata.creation_timestamp)
+        yield untyped_finding(Severity.OK, "object.created", tr("Created"), item.metadata.creation_timestamp)
 
 
 def with_related(
@@ -300,11 +306,11 @@ def _view_findings(view: ObjectView) -> Iterator[Finding]:
         if setting.effect is FieldEffect.DIFFERS and (
             setting.owner == shown or "Pod" in (shown.kind, setting.owner.kind)
         ):
-            yield Finding(Severity.WARNING, DIFFERING_FIELD, setting.sentence, cause=setting.owner)
+            yield untyped_finding(Severity.WARNING, DIFFERING_FIELD, setting.sentence, cause=setting.owner)
     failed = [setting.field for setting in view.settings if setting.effect is FieldEffect.READ_FAILED]
     failed += (source.name for source in view.sources if source.has_failed)
     if failed:
-        yield Finding(
+        yield untyped_finding(
             Severity.UNKNOWN,
             FAILED_READ,
             tr("Reads have failed for {names}.", names=abbreviate(failed, MAX_LISTED)),

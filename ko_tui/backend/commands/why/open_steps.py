@@ -3,8 +3,10 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.model.finding import PASSED, Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.severity import PASSED, Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.ports.binding import (
     Misplaced,
 )
@@ -47,6 +49,8 @@ def open_steps(steps: Sequence[Finding]) -> Iterator[Finding]:
     if failed == _PORT and _ADDRESS in names and outcome is Outcome.FAILS:
         failed = _ADDRESS  # the controller needs it for the port, but records it later
     text = tr("this step failed") if outcome is Outcome.FAILS else outcome.label
-    yield Finding(Severity.SKIPPED, "pod.step", tr(failed), text, facts={"outcome": outcome.value})
+    yield untyped_finding(Severity.SKIPPED, "pod.step", tr(failed), text, facts={"outcome": outcome.value})
     for name in (name for name in names if name != failed):
-        yield Finding(Severity.SKIPPED, "pod.step", tr(name), tr("not reached"), facts={"outcome": None})
+        yield untyped_finding(
+            Severity.SKIPPED, "pod.step", tr(name), tr("not reached"), facts={"outcome": None}
+        )

@@ -6,10 +6,12 @@ from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject
 from ko_tui.backend.access.kinds.ips import IP, IPPool, Vip
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.facts.ports import all_bindings
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.messages.collect import ObjectMessage
 from ko_tui.backend.network.messages.errors import MIN_REPEATS, continues
 from ko_tui.backend.network.object_view import ObjectView
@@ -69,7 +71,9 @@ def purpose_finding(model: Model, item: TypedObject, view: ObjectView, *found: s
         severity = Severity.INFO
         verdict = N_("An error about {kind} {name} has just repeated; see below.")
     first = tr(verdict, kind=item.kind, name=item.key), tr("Its job is to {purpose}.", purpose=purpose)
-    return Finding(severity, PURPOSE, join(" ", (*first, *sentences)), facts={"fields_in_effect": in_effect})
+    return untyped_finding(
+        severity, PURPOSE, join(" ", (*first, *sentences)), facts={"fields_in_effect": in_effect}
+    )
 
 
 def _is_repeating(model: Model, message: ObjectMessage) -> bool:

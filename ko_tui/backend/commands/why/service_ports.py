@@ -10,9 +10,11 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import all_ok
 from ko_tui.backend.commands.why.sources import PortRow, SourcesResult, follow_briefly
 from ko_tui.backend.model.budget import has_own_netns
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.summary import NOT_TRACED, ConnectionSummary
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.texts.i18n import join, tr
@@ -58,7 +60,7 @@ def _requests(client: Endpoint, service: Endpoint) -> Iterator[tuple[str, TraceR
 def _findings(faults: Sequence[PortRow]) -> Iterator[Finding]:
     for row in faults:
         summary = row.summary
-        yield Finding(
+        yield untyped_finding(
             Severity.WARNING if summary.is_lost else Severity.UNKNOWN,
             summary.reason,
             join(": ", (row.port, summary.why)),

@@ -18,10 +18,12 @@ from ko_tui.backend.commands.query import Frontend, Result, all_ok
 from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.current import current_model
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.services.endpoints import backend_nodes
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
@@ -205,7 +207,7 @@ def _findings(rows: Sequence[SourceRow]) -> Iterator[Finding]:
     for row in rows:
         summary = row.summary
         if (summary.problem or not summary.works) and (count := counts.pop((summary.reason, summary.why), 0)):
-            yield Finding(
+            yield untyped_finding(
                 _severity(summary),
                 summary.reason,
                 summary.why,

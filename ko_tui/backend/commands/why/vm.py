@@ -17,12 +17,14 @@ from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import findings_of
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.ports import binding
-from ko_tui.backend.model.finding import PASSED, RANK, Finding, Report, Severity
+from ko_tui.backend.model.finding import Finding, Report
 from ko_tui.backend.model.findings import add_unread, finding_of, is_up_to_guest, noting_unread, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.severity import PASSED, RANK, Severity
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.model.vms.guest import Guest, GuestNic, read_guest, reported_addresses
 from ko_tui.backend.model.vms.launcher_offers import attachment_key, cni_config
 from ko_tui.backend.model.vms.settings import Origin, Settings
@@ -179,7 +181,9 @@ def _nic_findings(model: Model, guest: Guest, nic: GuestNic) -> Iterator[Finding
     details = [tr("{binding} binding, subnet {subnet}", **facts), nic.mac]
     if nic.interface.dhcp_options:
         details.append(f"dhcpOptions {' '.join(nic.interface.dhcp_options)}")
-    yield Finding(Severity.OK, "vm.nic", _nic_title(nic), join(", ", filter(None, details)), facts=facts)
+    yield untyped_finding(
+        Severity.OK, "vm.nic", _nic_title(nic), join(", ", filter(None, details)), facts=facts
+    )
     for settings in nic.settings:
         if settings.origin in (Origin.KUBEVIRT, Origin.PASST) and not settings.mtu:
             yield _settings_step(nic, replace(settings, mtu=link_mtu(model, guest, port)))
@@ -202,7 +206,7 @@ def _other_network(guest: Guest, nic: GuestNic) -> Finding:
     }
     title = tr("NIC {interface} was not checked: it has no port in OVN", **facts)
     severity = Severity.INFO if guest.primary else Severity.UNKNOWN
-    return Finding(severity, "vm.other_network", title, facts["network"], facts=facts)
+    return untyped_finding(severity, "vm.other_network", title, facts["network"], facts=facts)
 
 
 def _settings_step(nic: GuestNic, settings: Settings) -> Finding:
@@ -226,7 +230,7 @@ def _settings_step(nic: GuestNic, settings: Settings) -> Finding:
         text = join(", ", (tr("set by {origin}", origin=origin), *reported))
     severity = Severity.OK if settings.is_read and settings.addresses else Severity.SKIPPED
     facts["outcome"] = (Outcome.ALLOWED if severity is Severity.OK else Outcome.NOT_CHECKED).value
-    return Finding(severity, "vm.settings", f"{nic.name} IPv{settings.family}", text, facts=facts)
+    return untyped_finding(severity, "vm.settings", f"{nic.name} IPv{settings.family}", text, facts=facts)
 
 
 def _values(settings: Settings) -> Iterator[str]:
@@ -263,7 +267,7 @@ def _dhcp_trace(model: Model, guest: Guest, nic: GuestNic, port: Endpoint) -> It
                 port=str(request.dst_port),
             )
             severity = Severity.WARNING if diagnosis.verdict in STOPPING else Severity.UNKNOWN
-            yield Finding(severity, "vm.no_reply", title, diagnosis.headline, next_step=advice)
+            yield untyped_finding(severity, "vm.no_reply", title, diagnosis.headline, next_step=advice)
 
 
 def _further_addresses(model: Model, check: NicCheck, offers: Sequence[Settings]) -> Iterator[Finding]:
@@ -275,12 +279,14 @@ def _further_addresses(model: Model, check: NicCheck, offers: Sequence[Settings]
         yield replace(finding_of(extra, model.namespace), severity=Severity.INFO)
     for problem in (problem for settings in others for problem in check.ip(settings)):
         if isinstance(problem, NoIpv6Address):
-            yield replace(finding_of(problem, model.namespace), severity=Severity.INFO, key=_IPV4_ONLY)
+            yield untyped_replace(
+                finding_of(problem, model.namespace), severity=Severity.INFO, key=_IPV4_ONLY
+            )
 
 
 def _kept_port(model: Model, name: str, facts: dict[str, str]) -> Iterator[Finding]:
     if binding(model, name):
-        yield Finding(Severity.OK, "vm.kept_port", tr("Logical switch port"), name, facts=facts)
+        yield untyped_finding(Severity.OK, "vm.kept_port", tr("Logical switch port"), name, facts=facts)
     for problem in check_released(model, Port.named(name)):
         yield finding_of(problem, model.namespace)
 
@@ -292,14 +298,18 @@ def explain_stopped(cluster: Cluster, vm: StoppedVm) -> Report:
     for ip in vm.ips:
         facts = {"address": ", ".join((*ip.addresses, *ip.macs)), "subnet": ip.subnet, "port": ip.name}
         text = tr("{address} in subnet {subnet}", **facts)
-        steps.append(Finding(Severity.OK, "vm.kept_address", tr("Address reserved"), text, facts=facts))
+        steps.append(
+            untyped_finding(Severity.OK, "vm.kept_address", tr("Address reserved"), text, facts=facts)
+        )
         with noting_unread(steps):
             steps += _kept_port(model, ip.name, facts)
     if read_or(False, is_deleted, model, vm.key):
         title = tr("VM {vm} does not exist, but its IP objects remain", vm=vm.key)
         names = ", ".join(ip.name for ip in vm.ips)
         steps.append(
-            Finding(Severity.WARNING, "vm.deleted", title, names, tr("No other pod can get this address."))
+            untyped_finding(
+                Severity.WARNING, "vm.deleted", title, names, tr("No other pod can get this address.")
+            )
         )
         return Report(tr("{text}.", text=title), steps)
     title = tr("VM {vm} is not running", vm=vm.key)
@@ -309,7 +319,7 @@ def explain_stopped(cluster: Cluster, vm: StoppedVm) -> Report:
         namespace=vm.namespace,
         name=vm.name,
     )
-    steps.append(Finding(Severity.WARNING, "vm.stopped", title, state, tr("It has no pod."), advice))
+    steps.append(untyped_finding(Severity.WARNING, "vm.stopped", title, state, tr("It has no pod."), advice))
     subject = ObjectSubject.named(VirtualMachine, vm.key)
     problems = list(unmet_requests(subject, vm.definition, vm.ports)) if vm.definition else []
     with noting_unread(steps):

@@ -11,8 +11,10 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
 from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.facts.ports import all_bindings
-from ko_tui.backend.model.finding import PASSED, Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import PASSED, Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.model.vms.guest import allocated_ports, other_launchers
 from ko_tui.backend.network.ports.binding import Misplaced
 from ko_tui.texts.i18n import tr
@@ -30,7 +32,9 @@ def lifecycle_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
     for ip in unused:
         title = tr("It keeps port {port}, which its pod does not use", port=ip.name)
         seen = tr("{address} in subnet {subnet}", address=", ".join(ip.addresses), subnet=ip.subnet)
-        yield Finding(Severity.INFO, "vm.unused_port", title, seen, tr("No other pod can get this address."))
+        yield untyped_finding(
+            Severity.INFO, "vm.unused_port", title, seen, tr("No other pod can get this address.")
+        )
 
 
 def _other_pod(model: Model, pod: Pod) -> Iterator[Finding]:
@@ -41,7 +45,7 @@ def _other_pod(model: Model, pod: Pod) -> Iterator[Finding]:
         yield from (step for step in steps if step.severity not in PASSED and step.key != Misplaced.key)
     state = "Terminating" if pod.is_terminating else pod.phase
     title = tr("The VM has a second pod, {pod}, which is {state}", pod=pod.key, state=state)
-    yield Finding(Severity.INFO, "vm.other_pod", title, pod.node)
+    yield untyped_finding(Severity.INFO, "vm.other_pod", title, pod.node)
 
 
 def _unused_ips(model: Model, nic: Endpoint, ports: Sequence[Endpoint]) -> list[IP]:

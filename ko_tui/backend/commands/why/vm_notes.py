@@ -4,8 +4,10 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_port
 from ko_tui.backend.access.kinds.vms import VmDefinition
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.model.vms.guest import Guest, vm_definition
 from ko_tui.texts.i18n import tr
 
@@ -31,7 +33,7 @@ def _unconfirmed_addresses(guest: Guest) -> Iterator[Finding]:
     """Yield the NICs whose address no guest agent reports. An offer does not show that the guest has taken it."""
     names = [nic.name for nic in guest.nics if nic.port and not guest.has_confirmed_address(nic)]
     if names:
-        yield Finding(
+        yield untyped_finding(
             Severity.UNKNOWN,
             NOT_CONFIRMED,
             tr("The guest was not read"),
@@ -45,7 +47,7 @@ def _unconfirmed_addresses(guest: Guest) -> Iterator[Finding]:
 def _failed_migration(guest: Guest) -> Iterator[Finding]:
     migration = guest.vm.status.migration_state
     if migration and migration.failed:
-        yield Finding(
+        yield untyped_finding(
             Severity.INFO, "vm.migration_failed", tr("Its last migration failed"), migration.failure_reason
         )
 
@@ -59,7 +61,7 @@ def _default_routes(guest: Guest) -> Iterator[Finding]:
             if settings.family == family and settings.router and not nic.is_down
         ]
         if len(routers) > 1:
-            yield Finding(
+            yield untyped_finding(
                 Severity.INFO,
                 "vm.default_routes",
                 tr("The guest gets an IPv{family} default route on several NICs", family=family),
@@ -73,7 +75,7 @@ def _unkept_addresses(model: Model, guest: Guest, ports: Sequence[Endpoint]) -> 
     is_kept = all(guest.pod.ovn_annotation("virtualmachine", port.provider) for port in ports)
     if not is_kept and model.flags.keep_vm_ip is False:
         title = tr("Its addresses are not kept across restarts and migrations")
-        yield Finding(Severity.INFO, "vm.not_kept", title, "kube-ovn-controller --keep-vm-ip=false")
+        yield untyped_finding(Severity.INFO, "vm.not_kept", title, "kube-ovn-controller --keep-vm-ip=false")
 
 
 def _pending_nics(definition: VmDefinition, guest: Guest) -> Iterator[Finding]:
@@ -86,7 +88,7 @@ def _pending_nics(definition: VmDefinition, guest: Guest) -> Iterator[Finding]:
             or interface.binding_name not in ("", nic.interface.binding_name)
         ):
             title = tr("NIC {name} in its template is not applied to the running VM", name=interface.name)
-            yield Finding(
+            yield untyped_finding(
                 Severity.INFO, "vm.pending_nic", title, effect=tr("This applies at the VM's next start.")
             )
 
@@ -101,4 +103,4 @@ def _other_providers(annotations: Mapping[str, str], ports: Sequence[Endpoint]) 
         if name in _GUEST_SETTINGS and (is_unused or f"{provider}.ovn" in providers):
             title = tr("The annotation {key} does not apply to a NIC of the guest", key=key)
             seen = tr("its providers: {names}", names=", ".join(providers) or tr("none"))
-            yield Finding(Severity.INFO, "vm.other_provider", title, seen, facts={"annotation": key})
+            yield untyped_finding(Severity.INFO, "vm.other_provider", title, seen, facts={"annotation": key})

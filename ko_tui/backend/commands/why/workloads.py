@@ -5,9 +5,11 @@ from msgspec.structs import replace
 from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.model.facts.rollout_state import rollout_of
-from ko_tui.backend.model.finding import RANK, Finding, Report, Severity
+from ko_tui.backend.model.finding import Finding, Report
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Cost
+from ko_tui.backend.model.severity import RANK, Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.dependency_checks import first_findings, related_problems
 from ko_tui.backend.network.objects.subject import kubectl_command
 from ko_tui.texts.i18n import join, tr
@@ -22,7 +24,9 @@ def workload_findings(model: Model, item: Workload) -> list[Finding]:
     rollout = rollout_of(item.raw, item.resource)
     facts = {"kind": item.kind, "name": item.key, "available": rollout.available, "wanted": rollout.desired}
     title = tr("{kind} {name} has {available} of {wanted} pods available", **facts)
-    finding = Finding(Severity.OK if rollout.desired else Severity.INFO, WORKLOAD_PODS, title, facts=facts)
+    finding = untyped_finding(
+        Severity.OK if rollout.desired else Severity.INFO, WORKLOAD_PODS, title, facts=facts
+    )
     if rollout.available < rollout.desired:
         advice = tr("Its events may show more: {command}", command=kubectl_command("describe", *key))
         finding = replace(finding, severity=Severity.WARNING, next_step=advice)

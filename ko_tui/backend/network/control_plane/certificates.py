@@ -16,9 +16,9 @@ from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.certificates import RENEW, has_several_cas, overdue_certificates
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Layer, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import faults_in_pod
 from ko_tui.backend.network.control_plane.central import central_pods, known_members
 from ko_tui.backend.network.control_plane.leaders import LabelOnFollower, SeveralEndpoints

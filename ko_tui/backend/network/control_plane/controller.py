@@ -20,11 +20,11 @@ from ko_tui.backend.model.facts.clock import (
     seconds_since,
 )
 from ko_tui.backend.model.facts.pod_events import last_network_event, needs_address, pending_pods
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, DaemonProblem, Layer, ObjectKey, Problem
 from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import are_unknown

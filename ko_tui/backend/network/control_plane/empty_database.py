@@ -10,9 +10,9 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.pod_messages import log_tail
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.outage import ComponentProblem
 from ko_tui.backend.network.control_plane.subject import NorthboundRows

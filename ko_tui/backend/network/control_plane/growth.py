@@ -12,9 +12,9 @@ from ko_tui.backend.access.cluster.trends import Trend
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.central import logical_flow_count, mac_binding_count
 from ko_tui.backend.model.facts.members import RaftMember
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Layer, Problem, Subject
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.central import known_members
 from ko_tui.backend.network.control_plane.raft_state import leads
 from ko_tui.backend.network.control_plane.subject import Central, Tables

@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Self
 
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, DaemonProblem, Layer, ObjectKey, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.central import central_namespace, have_leaders, northd_states
 from ko_tui.backend.network.control_plane.subject import Northd
 from ko_tui.backend.network.daemon_errors import with_log

@@ -4,9 +4,9 @@ from collections.abc import Iterable, Iterator
 
 from ko_tui.backend.access.cluster.components import ADD_ONS, OVS, OVS_DPDK
 from ko_tui.backend.access.cluster.pods import CENTRAL, CNI, CONTROLLER
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import COMPONENT, Capability, ObjectKey, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.central import have_leaders
 from ko_tui.backend.network.control_plane.failed_pods import DNS, GATEWAY
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth

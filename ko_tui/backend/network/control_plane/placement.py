@@ -13,10 +13,10 @@ from ko_tui.backend.access.source import DAEMONSETS, NODES
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import STARTUP_SECONDS, seconds_since
 from ko_tui.backend.model.facts.daemon_placement import placement_obstacles
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first, summarize
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Layer, ObjectKey, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.outage import CAPABILITIES
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import all_components, component_pods

@@ -5,9 +5,9 @@ from typing import Self
 
 from ko_tui.backend.access.replicas.databases import DatabaseName
 from ko_tui.backend.model.facts.members import RaftMember
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Layer, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.central import central_namespace, raft_members
 from ko_tui.backend.network.control_plane.raft_state import (
     DISCONNECTED,

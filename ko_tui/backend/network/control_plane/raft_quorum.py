@@ -6,9 +6,9 @@ from typing import Self
 from ko_tui.backend.access.cluster.pods import why_not_running
 from ko_tui.backend.model.facts.members import RaftMember
 from ko_tui.backend.model.facts.nodes import unready_nodes
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Layer, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace, central_pods, raft_members
 from ko_tui.backend.network.control_plane.raft_state import (

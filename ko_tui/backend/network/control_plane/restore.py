@@ -11,9 +11,9 @@ from ko_tui.backend.access.cluster.pods import CENTRAL
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.restore_journal import HELPER_APP, PUT_BACK, is_busy, journal_path, load
 from ko_tui.backend.model.facts.restore_progress import next_steps, progress_text
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Layer, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.central import central_namespace
 from ko_tui.backend.network.control_plane.subject import Central

@@ -16,11 +16,11 @@ from ko_tui.backend.model.database_log.files import LargeLog, NoHistory
 from ko_tui.backend.model.database_log.log import read_database_log
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.clock import cluster_now
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, DaemonProblem, Layer, Problem
 from ko_tui.backend.model.rows import compared_northbound
 from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import survey_fact
 from ko_tui.backend.network.control_plane.southbound import (
     Mismatch,

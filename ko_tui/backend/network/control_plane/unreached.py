@@ -16,9 +16,9 @@ from ko_tui.backend.model.facts.nodes import (
     node_reads,
     unready_nodes,
 )
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Cost, Layer, ObjectKey, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.control_plane.central import known_members, northd_states

@@ -19,9 +19,9 @@ from collections.abc import Iterator, Sequence
 
 from ko_tui.backend.access.cluster.components import OVS_DPDK, SPEAKER
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import all_components
 from ko_tui.texts.i18n import N_

@@ -14,10 +14,10 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.nodes import TIMEOUT, chassis_table, node_fact
 from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import binding
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import ROW, ObjectKey, Problem, Subject
 from ko_tui.backend.model.rows import read_rows
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import SkippedError, read_or
 from ko_tui.backend.network.subnets.rows.keys import router_of
 from ko_tui.backend.network.writers.topology_rows import ROUTER_PORT

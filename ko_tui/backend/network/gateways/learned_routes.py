@@ -10,10 +10,10 @@ from typing import ClassVar
 from ko_tui.backend.model.fact import derived, fact
 from ko_tui.backend.model.facts.ports import BINDINGS, all_bindings, binding
 from ko_tui.backend.model.facts.static_routes import OverlappingRoute, overlapping_routes
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.gateways.routes import ROUTES, LogicalRouter
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect

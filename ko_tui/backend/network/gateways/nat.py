@@ -12,11 +12,11 @@ from ko_tui.backend.access.kinds.nat_gateways import IptablesEIP
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.ages import is_within
 from ko_tui.backend.model.fact import fact
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Cost, ObjectKey, Problem, Subject
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import faults_in_pod
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_or

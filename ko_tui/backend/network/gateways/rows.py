@@ -12,11 +12,11 @@ from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.vpcs import VpcEgressGateway
 from ko_tui.backend.model.advice import shell_command
 from ko_tui.backend.model.facts.static_routes import LEARNED_ROUTE_ID
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import is_modelled
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.difference import Difference, last_change
 from ko_tui.backend.network.subnets.rows.differences import EgressRows
 from ko_tui.backend.network.subnets.rows.effects import rewrite_advice

@@ -5,11 +5,11 @@ from collections.abc import Iterator
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.ports import SWITCH_PORTS
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.rows import read_rows
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.gateways.routes import ROUTES
 from ko_tui.backend.network.gateways.subnet_gateways import is_in_service
 from ko_tui.backend.network.objects.subject import ObjectInCluster, ObjectProblem

@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.missed_reads import noting_missed
 from ko_tui.backend.access.kinds.containers import image_release, image_tag, image_version
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import RECORDED_VERSIONS
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.difference import Difference
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_, join, tr

@@ -13,9 +13,9 @@ from ko_tui.backend.model.ages import is_being_applied, is_within, last_edit
 from ko_tui.backend.model.facts.clock import seconds_since, unix_time
 from ko_tui.backend.model.facts.daemon_logs import LogLine
 from ko_tui.backend.model.facts.logged_errors import WRITE_CONFLICT, quoted
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, LogProblem, ObjectKey, Problem, Subject
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.difference import Difference, last_change
 from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log_entries
 from ko_tui.backend.network.messages.mentions import is_failed_sync, named_object

@@ -4,10 +4,10 @@ from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.base import StatusCondition
 from ko_tui.backend.model.facts.nodes import flow_count, node_state
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect

@@ -17,10 +17,10 @@ from ko_tui.backend.model.facts.nodes import (
     last_rejected_flow,
     ovs_pod_name,
 )
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, DaemonProblem, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.subject import NodeSubject

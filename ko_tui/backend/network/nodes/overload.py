@@ -12,10 +12,10 @@ from ko_tui.backend.model.facts.overload import (
     TableUsage,
 )
 from ko_tui.backend.model.facts.ports import known_bindings
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect

@@ -9,10 +9,10 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.policies import NetworkPolicy
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.model.facts.pingers import PingerResults, PingTarget, PingTest, last_tests, pinger_results
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, ObjectKey, ObservedLoss, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.nodes.subject import NodeSubject

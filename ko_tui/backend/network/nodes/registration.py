@@ -5,10 +5,10 @@ from collections.abc import Iterable, Iterator
 from typing import Self
 
 from ko_tui.backend.model.facts.nodes import all_node_names, chassis_table
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, DaemonProblem, ObjectKey, Problem, Subject
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.ovn.effects import Effect

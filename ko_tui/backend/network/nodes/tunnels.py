@@ -19,10 +19,10 @@ from ko_tui.backend.model.facts.nodes import (
 from ko_tui.backend.model.facts.routes import devices_by_address
 from ko_tui.backend.model.facts.switch_ports import SwitchPort
 from ko_tui.backend.model.facts.tunnel_devices import BrokenDevice, broken_device, mtu_facts
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.nodes.daemons import NEEDS_FLOWS
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY, NodeSubject
 from ko_tui.ovn.addresses import parse_address

@@ -13,11 +13,11 @@ from ko_tui.backend.model.facts.nodes import bridge, chassis_table, ports_on_sev
 from ko_tui.backend.model.facts.pods import is_unplugged
 from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import all_bindings, binding, kubelet_failures, unbound_port, vm_status
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Capability, Cost, ObjectKey, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.model.vms.guest import other_launchers
 from ko_tui.backend.network.nodes.daemons import NEEDS_FLOWS

@@ -3,9 +3,9 @@
 from collections.abc import Hashable
 from typing import ClassVar
 
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import UP_TO_GUEST
 from ko_tui.backend.model.path import PacketPath
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
 from ko_tui.ovn.addresses import in_family, in_networks
 from ko_tui.ovn.effects import Effect

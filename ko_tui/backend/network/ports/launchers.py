@@ -12,10 +12,10 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.vms import VmDefinition
 from ko_tui.backend.model.facts.ports import binding
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Cost, ObjectKey, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.model.vms.guest import allocated_ports, read_guest, vm_definition
 from ko_tui.backend.model.vms.launcher_offers import attachment_key, cni_config

@@ -13,10 +13,10 @@ from ko_tui.backend.model.ages import is_being_applied, is_established, is_withi
 from ko_tui.backend.model.facts.nat import floating_ips
 from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import binding, vm_status
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.vms.guest import allocated_ports, launchers, other_launchers, read_guest
 from ko_tui.backend.network.nodes.subject import CONTROLLER_DELAY
 from ko_tui.backend.network.ports.subject import LinkProblem, Nic, Port, PortProblem

@@ -8,10 +8,10 @@ from typing import Any
 
 from ko_tui.backend.access.cluster.endpoints import node_endpoint
 from ko_tui.backend.access.kinds.nodes import Node
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import ObjectRows
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.difference import Difference, DifferenceType, last_change, nbctl_command
 from ko_tui.backend.network.policies.node_acls import node_port_group
 from ko_tui.backend.network.ports.pod_rows import (

@@ -11,10 +11,10 @@ from ko_tui.backend.access.kinds.ovn_nat import OvnEip
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.ports import vip_of_port
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.row_subjects import TableRow
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.ports.pod_rows import PODS_OF_PORT, PORTS, SWITCH_OF_PORT
 from ko_tui.backend.network.writers.reconciliation import VENDOR_IDS

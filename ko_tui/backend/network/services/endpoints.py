@@ -14,9 +14,9 @@ from ko_tui.backend.access.kinds.services import Service, ServicePort
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import ENDPOINT_SLICES
 from ko_tui.backend.model.facts.controller import controller_flags
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import pods_of
 from ko_tui.backend.model.problem import Capability, Problem, Subject
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.network.services.backends import (
     SERVICE_NAME_LABEL,

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.ports import binding
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.services.health_checks import HealthChecks, service_monitors
 from ko_tui.texts.i18n import N_
 

@@ -11,11 +11,11 @@ from ko_tui.backend.access.source import PODS, SERVICES, NotFoundError
 from ko_tui.backend.model.fact import derived, fact
 from ko_tui.backend.model.facts.clock import seconds_since
 from ko_tui.backend.model.facts.northd import northd_release
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Capability, Cost, Problem
 from ko_tui.backend.model.rows import northbound_rows, read_rows
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.services.backends import backends_in
 from ko_tui.backend.network.services.endpoints import backend_pods, current_endpoints, service_slices
 from ko_tui.ovn.effects import Effect

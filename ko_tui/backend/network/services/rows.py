@@ -14,12 +14,12 @@ from ko_tui.backend.access.kinds.services import (
     rule_of_service,
 )
 from ko_tui.backend.access.objects import KubeObject
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Subject
 from ko_tui.backend.model.releases import always_shares_balancers, is_modelled
 from ko_tui.backend.model.row_subjects import ObjectRows, TableRow
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.difference import Difference, DifferenceType, last_change
 from ko_tui.backend.network.policies.written_rows.targets import pods_with_address

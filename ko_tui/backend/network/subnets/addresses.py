@@ -13,11 +13,11 @@ from ko_tui.backend.access.kinds.pods import Namespace, Pod
 from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.ages import is_established
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import ADDRESS, ObjectKey, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectAddresses, ObjectProblem
 from ko_tui.backend.network.ports.rows import SharedAddress

@@ -7,12 +7,12 @@ from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.ages import is_established, is_within
 from ko_tui.backend.model.fact import derived
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import join_first
 from ko_tui.backend.model.links import referrers
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.objects.subject import OBJECT_DELAY, ObjectInCluster, ObjectProblem, ObjectStatus
 from ko_tui.backend.network.subnets.claims import (
     RESERVED_LABEL,

@@ -13,11 +13,11 @@ from ko_tui.backend.access.kinds.registry import OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.fact import derived
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.links import is_missing
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Capability, Cost, ObjectKey, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.vms.stopped import is_deleted
 from ko_tui.backend.network.objects.subject import (
     OBJECT_DELAY,

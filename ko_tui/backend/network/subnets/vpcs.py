@@ -8,10 +8,10 @@ from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.fact import derived
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.objects.subject import (
     OBJECT_DELAY,
     ObjectInCluster,

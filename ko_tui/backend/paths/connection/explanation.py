@@ -6,10 +6,12 @@ from collections.abc import Iterable, Mapping
 from msgspec.structs import replace
 
 from ko_tui.backend.model.advice import without_commands
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import info_note, verdict_finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection import judge
 from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.connection.judge import deciding_hop, worst_path
@@ -172,7 +174,7 @@ def _endpoint_causes(connection: ConnectionData) -> list[Finding]:
     return [
         replace(paths[0].end.statement, verdict=None)
         if paths[0].end.text
-        else Finding(
+        else untyped_finding(
             Severity.CRITICAL if paths[0].end.is_loss else Severity.UNKNOWN,
             "failing_endpoints",
             tr("{endpoint}: {why}", endpoint=_names(paths), why=why),

@@ -9,6 +9,7 @@ from ko_tui.backend.model.facts.pingers import PingTest
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.errors import KoError
@@ -133,7 +134,9 @@ def _retitled(hop: Hop, before: str, after: str, **facts: object) -> Hop:
     if after and not english(title).endswith("."):  # it ends with a rule or a route
         title = tr("{text}.", text=title)
     title = join(" ", filter(None, (before, title, after)))
-    return replace(hop, finding=replace(hop.finding, title=title, facts={**hop.finding.facts, **facts}))
+    return replace(
+        hop, finding=untyped_replace(hop.finding, title=title, facts={**hop.finding.facts, **facts})
+    )
 
 
 @contextmanager

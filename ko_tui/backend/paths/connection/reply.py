@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.nat import floating_ips
 from ko_tui.backend.model.facts.ports import nic_of_port
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.names.lookup import (
@@ -21,7 +21,9 @@ from ko_tui.backend.model.names.lookup import (
 )
 from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.diagnosis.bindings import exit_port
 from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
@@ -254,7 +256,7 @@ def _redirecting_balancer(reply: Leg, address: str) -> Finding | None:
         name=row.name if row else step.stage.uuid,
         router=step.datapath,
     )
-    return Finding(Severity.CRITICAL, "redirected_reply", title, cause=row and (row.owner or row))
+    return untyped_finding(Severity.CRITICAL, "redirected_reply", title, cause=row and (row.owner or row))
 
 
 class UntraceableReplyError(UsageError):

@@ -7,10 +7,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem, is_up_to_guest
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.judge import path_outcome, unsent_outcome
 from ko_tui.backend.paths.connection.model import Connection

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.ports import nic_of_port
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.names.lookup import node_with_address
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.paths.connection import faults

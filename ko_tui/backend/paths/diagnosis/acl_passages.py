@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.ports import known_receiver
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import kubernetes_owner
@@ -20,6 +20,8 @@ from ko_tui.backend.model.names.lookup import endpoint_of_port, owner_of_address
 from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.model.path import AclPassage
 from ko_tui.backend.model.problem import Problem
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS, TrafficDirection
 from ko_tui.backend.network.policies.expected_acls import ExpectedAcl, PortFilter
 from ko_tui.backend.paths.diagnosis.cause import with_first_backend
@@ -215,4 +217,6 @@ def _without_difference(owner: ObjectRef, passage: _Passage, problems: Sequence[
     else:
         return None
     key = by_hand.key if by_hand else "policy_drift"
-    return Finding(Severity.WARNING, key, title, facts={SKIPS_POLICY: True}, next_step=advice, cause=owner)
+    return untyped_finding(
+        Severity.WARNING, key, title, facts={SKIPS_POLICY: True}, next_step=advice, cause=owner
+    )

@@ -22,15 +22,17 @@ from ko_tui.backend.access.source import NODES, NotFoundError
 from ko_tui.backend.model.facts.pod_labels import pod_labels
 from ko_tui.backend.model.facts.policies import namespace_labels
 from ko_tui.backend.model.facts.services import load_balancer_backends
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.flows.shared import shared_flows
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.model.rows import address_set, northbound_rows
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.model.simulator import southbound_is_cached
+from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import (
@@ -177,7 +179,7 @@ class _CauseSearch(Struct, frozen=True):
         cause = self._router_policy(stage) if stage.name == "lr_in_policy" else self._acl(stage, refused)
         if cause is None:
             return None
-        return replace(
+        return untyped_replace(
             cause,
             facts={**cause.facts, "peer": asdict(refused.peer), "direction": direction, "target": target},
         )
@@ -270,7 +272,7 @@ class _CauseSearch(Struct, frozen=True):
             for name, cause in sorted(causes.items())
             if cause.title
         )
-        return replace(first, title=join(" ", titles), facts={"policies": sorted(causes)})
+        return untyped_replace(first, title=join(" ", titles), facts={"policies": sorted(causes)})
 
     def _network_policy(self, policy: ObjectRef, refused: _Refused) -> Finding:
         direction = refused.direction
@@ -501,7 +503,7 @@ def with_first_backend(packet: Mapping[str, str], trace: TracedPacket) -> Mappin
 
 
 def _cause(key: str, title: str, culprit: ObjectRef | None) -> Finding:
-    return Finding(Severity.CRITICAL, key, title, cause=culprit)
+    return untyped_finding(Severity.CRITICAL, key, title, cause=culprit)
 
 
 def _get(cluster: Cluster, reference: ObjectRef) -> KubeObject:

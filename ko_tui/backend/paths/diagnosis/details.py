@@ -11,6 +11,7 @@ from ko_tui.backend.model.findings import noting_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names
 from ko_tui.backend.model.packet_findings import warning_note
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.paths.diagnosis.acl_passages import policy_difference
 from ko_tui.backend.paths.diagnosis.cause import find_cause, route_past_nodes
 from ko_tui.backend.paths.diagnosis.field_to_change import field_to_change
@@ -121,7 +122,7 @@ def _with_field(
     """Return the cause and the steps with the field to change, in place of the steps that only look for it."""
     if field is None:
         return cause, steps
-    cause = cause and replace(cause, cause=field.cause, facts={**cause.facts, **field.facts})
+    cause = cause and untyped_replace(cause, cause=field.cause, facts={**cause.facts, **field.facts})
     return cause, [
         NextStep(field.key, field.next_step),
         *(step for step in steps if step.key not in _LISTINGS),

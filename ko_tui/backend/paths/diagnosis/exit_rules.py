@@ -11,6 +11,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.paths.diagnosis.deciding_route import diversion, rerouting_policy
 from ko_tui.backend.paths.diagnosis.endpoint_rules import is_on_physical_network, misses_destination
 from ko_tui.backend.paths.diagnosis.node_rules import too_many_recirculations
@@ -230,7 +231,7 @@ def leaves_ovn(trace: TracedPacket, model: Model) -> Finding | None:
         else N_("The packet leaves through {place} for {address}, without SNAT: {setting}.")
     )
     title = tr(template, setting=tr(setting, subnet=subnet.name, rule=rule), **finding.facts)
-    return replace(finding, title=title, facts={**finding.facts, "nat_outgoing": nat_outgoing})
+    return untyped_replace(finding, title=title, facts={**finding.facts, "nat_outgoing": nat_outgoing})
 
 
 def is_up_to_nat_outgoing(trace: TracedPacket, model: Model) -> bool:

@@ -3,9 +3,11 @@
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts.controller_flags import SET_FLAG
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.objects.subject import kubectl_command
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.route_rules import takes_fallback_route
@@ -102,7 +104,7 @@ def _new_route(trace: TracedPacket, model: Model, vpc: Vpc, address: str) -> Fin
 def _missing_balancer(trace: TracedPacket, model: Model) -> Finding | None:
     if model.flags.enable_lb is False:
         advice = tr(SET_FLAG, flag="enable-lb", namespace=model.namespace)
-        return Finding(Severity.INFO, FIELD, "", next_step=advice, facts={FIELD: "--enable-lb"})
+        return untyped_finding(Severity.INFO, FIELD, "", next_step=advice, facts={FIELD: "--enable-lb"})
     subnet = model.object(Subnet, trace.source.switch)
     if subnet is None or subnet.spec.enable_lb is not False:
         return None
@@ -113,4 +115,4 @@ def _missing_balancer(trace: TracedPacket, model: Model) -> Finding | None:
 def _edit(template: str, owner: ObjectRef, field: str, **values: str) -> Finding:
     command = kubectl_command("edit", owner.kind, owner.path)
     advice = tr(template, field=field, kind=owner.kind, name=owner.path, command=command, **values)
-    return Finding(Severity.INFO, FIELD, "", next_step=advice, facts={FIELD: field}, cause=owner)
+    return untyped_finding(Severity.INFO, FIELD, "", next_step=advice, facts={FIELD: field}, cause=owner)

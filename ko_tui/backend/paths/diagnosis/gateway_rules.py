@@ -7,9 +7,11 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.stack import NO_FORWARDING
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.gateways.pods import (
     NAT_GATEWAY,
     GatewayPass,
@@ -313,7 +315,7 @@ def gateway_note(trace: TracedPacket, model: Model) -> Finding | None:
             gateway=gateway.name,
             why=gateway.error,
         )
-        return Finding(Severity.UNKNOWN, "unread", text, facts={"name": gateway.name})
+        return untyped_finding(Severity.UNKNOWN, "unread", text, facts={"name": gateway.name})
     if (
         trace.is_reply
         or gateway.dnat

@@ -27,8 +27,10 @@ from ko_tui.backend.model.findings import (
 )
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.outcome import is_blocked_by_policy
-from ko_tui.backend.model.packet_findings import SEVERITY_OF, verdict_finding
+from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.severity import SEVERITY_OF
 from ko_tui.backend.model.unread import SkippedError, UnreadError
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.diagnosis import (
     endpoint_rules,
     exit_rules,
@@ -227,7 +229,9 @@ def table_hops(trace: TracedPacket, rule: Finding | None = None) -> list[Hop]:
     ]
     last = hops.pop() if hops else Hop(Part.TABLE, trace.source.switch)
     effect = _last_effect(trace, rule)
-    finding = Finding(SEVERITY_OF[effect], trace.reason or "no_outcome", flows.headline, verdict=effect)
+    finding = untyped_finding(
+        SEVERITY_OF[effect], trace.reason or "no_outcome", flows.headline, verdict=effect
+    )
     return [
         *hops,
         replace(Hop.of(Part.TABLE, last.place, finding), stage=last.stage, causes=(rule,) if rule else ()),

@@ -12,10 +12,11 @@ from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts.static_routes import ignored_routes
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import cluster_findings, is_of_problem
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import Routing
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.services.endpoints import NoEndpoints, UnknownTargetPort
 from ko_tui.backend.paths.diagnosis.model import Diagnosis

@@ -16,6 +16,7 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.unread import read_if_available, read_or
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.services.endpoints import (
     NoEndpointForConnection,
     known_backends,
@@ -254,7 +255,7 @@ def _cluster_ip_at_next_hop(trace: TracedPacket) -> Finding | None:
         return None
     gateway = trace.observed.gateway
     if gateway is None and trace.source.lsp not in trace.outputs:
-        return replace(_not_balanced(Effect.MAY_STOP, trace), key="cluster_ip_at_pod")
+        return untyped_replace(_not_balanced(Effect.MAY_STOP, trace), key="cluster_ip_at_pod")
     may_translate = gateway and (gateway.dnat or not gateway.is_known)
     return None if may_translate else _not_balanced(Effect.STOPS, trace)
 

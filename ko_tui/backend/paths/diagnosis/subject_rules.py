@@ -17,6 +17,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.nodes.daemons import (
     Disconnected,
     FlowsRejected,
@@ -153,7 +154,9 @@ def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding |
         ),
     )
     finding = path_finding(worst, verdicts[worst], path.model.namespace)
-    return replace(finding, facts={**finding.facts, "is_sender": finding.facts.get("port") == path.sender})
+    return untyped_replace(
+        finding, facts={**finding.facts, "is_sender": finding.facts.get("port") == path.sender}
+    )
 
 
 def _ports(trace: TracedPacket, model: Model) -> Iterator[Port]:

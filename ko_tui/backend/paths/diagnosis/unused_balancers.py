@@ -1,8 +1,10 @@
 """Look up the load balancer of a Service that the flows did not use, or that had no backend for the packet."""
 
 from ko_tui.backend.access.kinds.services import Service
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.services.endpoints import ready_endpoints
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.service_rules import no_endpoint_finding, served_port
@@ -83,4 +85,4 @@ def _in_other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 def _cause(key: str, title: str, advice: str = "") -> Finding:
-    return Finding(Severity.CRITICAL, key, title, next_step=advice)
+    return untyped_finding(Severity.CRITICAL, key, title, next_step=advice)

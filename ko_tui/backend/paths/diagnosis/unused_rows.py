@@ -13,9 +13,10 @@ from ko_tui.backend.model.facts.static_routes import policies_of, unused_routes,
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import SEVERITY_OF
 from ko_tui.backend.model.rows import read_rows
+from ko_tui.backend.model.severity import SEVERITY_OF
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.paths.diagnosis.deciding_route import route_name
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.addresses import in_networks, parse_network
@@ -79,7 +80,7 @@ def invalid_rule_notes(trace: TracedPacket, model: Model) -> Iterator[Finding]:
         if is_named is not False:
             facts = {WOULD_REROUTE: bool(is_named and policy["nexthops"])}
             for finding in _findings(model, _POLICY, policy["_uuid"]):
-                yield replace(finding, facts={**finding.facts, **facts})
+                yield untyped_replace(finding, facts={**finding.facts, **facts})
     switches = {step.datapath: step for step in trace.flows.stages if step.stage.name.startswith("ls_")}
     for subnet in read_or((), model.objects, Subnet):
         if subnet.name in switches and any(is_invalid_match(acl.match) for acl in subnet.spec.acls):

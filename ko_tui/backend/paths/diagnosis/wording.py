@@ -4,8 +4,9 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import SKIPS_POLICY
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, Diagnosis
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.effects import Effect, Part

@@ -2,11 +2,13 @@
 
 from collections.abc import Iterable
 
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.model.rows import northbound_rows
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError, read_if_available, read_or
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import abbreviate, tr
@@ -52,7 +54,7 @@ def _qos_rules(model: Model) -> Iterable[Row]:
 
 def _unread_rules(error: UnreadError) -> Finding:
     title = tr("Not checked: the later packets of a connection. {why}", why=error.reason)
-    return Finding(Severity.UNKNOWN, "later_packets", title)
+    return untyped_finding(Severity.UNKNOWN, "later_packets", title)
 
 
 def _may_stop_later(rule: Row, protocol: Protocol | None) -> bool:
@@ -68,4 +70,6 @@ def _findings(matches: Iterable[str]) -> list[Finding]:
         "Not checked: the later packets of a connection that match {matches}.",
         matches=abbreviate([f'"{match}"' for match in named], _MAX_NAMED),
     )
-    return [Finding(Severity.UNKNOWN, "later_packets", title, facts={"matches": named})] if named else []
+    return (
+        [untyped_finding(Severity.UNKNOWN, "later_packets", title, facts={"matches": named})] if named else []
+    )

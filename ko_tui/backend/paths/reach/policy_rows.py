@@ -12,13 +12,15 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.cluster.question import question
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.current import whole_model
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import AclPassage
 from ko_tui.backend.model.reviews import reviewed
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import question_fact
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.row_checks import filter_subjects
@@ -66,7 +68,7 @@ def failed_comparison(cluster: Cluster) -> list[Finding]:
     """Return the finding that the last :func:`read_policy_differences` failed, if it did. No command runs."""
     why = session_state(cluster, _LastComparison).failure
     title = tr("Policies could not be compared with OVN: {why}", why=why)
-    return [Finding(Severity.UNKNOWN, "policies.uncompared", title)] if why else []
+    return [untyped_finding(Severity.UNKNOWN, "policies.uncompared", title)] if why else []
 
 
 def with_policy_differences(

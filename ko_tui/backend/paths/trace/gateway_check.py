@@ -10,10 +10,12 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port, nics
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet
 from ko_tui.backend.model.facts.ports import known_bindings
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.nodes.devices import missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import kubectl_command
@@ -179,7 +181,7 @@ class _GatewayCheck:
         title = tr("kube-ovn-cni gets no reply from gateway {gateway}", gateway=self._gateway)
         effect = tr("Its containers do not start.")
         facts = {"gateway": self._gateway, "nic": self._nic.key}
-        return Finding(Severity.CRITICAL, SetupFailed.key, title, why, effect, advice, facts=facts)
+        return untyped_finding(Severity.CRITICAL, SetupFailed.key, title, why, effect, advice, facts=facts)
 
     def _note(self, why: str, advice: str) -> Finding:
         return replace(self._failure(why, advice), severity=Severity.INFO)

@@ -8,7 +8,9 @@ from collections.abc import Collection, Hashable, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, Fit, NodePass, TableLookup
 from ko_tui.ovn.explain.model import ExplainedStage, without_idle_tiers
 from ko_tui.ovn.verdict import Verdict
@@ -120,7 +122,9 @@ class _Walk:
         )
         title = tr("The node's OpenFlow differs from the SB database")
         facts = {"stage": self.stage_index, "table": table}
-        return Finding(Severity.CRITICAL, key, title, evidence, next_step=next_step, object=node, facts=facts)
+        return untyped_finding(
+            Severity.CRITICAL, key, title, evidence, next_step=next_step, object=node, facts=facts
+        )
 
     def _advance(self, lookup: TableLookup) -> TableLookup:
         self.position += 1
@@ -350,7 +354,7 @@ def _describe_other_verdict(last: NodePass, verdict: Verdict) -> str:
 
 def _no_neighbour_finding(last: NodePass, stage_index: int) -> Finding:
     """Return that a userspace switch cannot resolve the next hop of its tunnel."""
-    return Finding(
+    return untyped_finding(
         Severity.CRITICAL,
         "openflow.no_neighbour",
         tr("The tunnel's next hop does not respond"),

@@ -9,6 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.paths.diagnosis.cause import UNNAMED_CAUSES, CauseDetail, find_cause
 from ko_tui.backend.paths.diagnosis.install_rules import proxy_node
@@ -75,7 +76,7 @@ class QuickTracer:
         if cause is not None and cause.cause is not None:
             self.causes.append(cause)
         causes = (cause,) if cause and cause.title else ()
-        loss = replace(
+        loss = untyped_replace(
             leg.end.statement,
             key=leg.diagnosis.reason_key,
             title=describe_loss(leg, *causes),

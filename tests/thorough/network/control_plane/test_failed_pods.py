@@ -16,9 +16,9 @@ from ko_tui.backend.access.source import (
 from ko_tui.backend.commands.snapshot.redaction.text import TextRedactor
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.model.checks import CheckResult, check_all
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.session_state import session_state
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.failed_pods import MAX_PODS, _KnownFailures, all_failed_pods
 from ko_tui.backend.network.control_plane.leaders import LabelOnDeadPod

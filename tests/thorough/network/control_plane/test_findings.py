@@ -14,7 +14,8 @@ from ko_tui.backend.commands.status.model import Health
 from ko_tui.backend.commands.status.rules import evaluate_health
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.facts.members import RaftMember
-from ko_tui.backend.model.finding import Finding, Severity, is_consequence
+from ko_tui.backend.model.finding import Finding, is_consequence
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.controller import LeaseHealth, WaitingPod
 from ko_tui.backend.network.control_plane.leaders import LeaderEndpoint

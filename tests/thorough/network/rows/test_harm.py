@@ -8,8 +8,9 @@ import pytest
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.network.harm import review
 from ko_tui.backend.network.harm.notes import HarmlessDifference, UntestedDifference

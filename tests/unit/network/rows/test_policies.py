@@ -8,9 +8,9 @@ import pytest
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.model import model as state
 from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.row_subjects import uncompared
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.policies.rows import LOGGED_ACTIONS_ANNOTATION
 from ko_tui.backend.network.policies.written_rows.differences import _advice

@@ -28,8 +28,10 @@ from ko_tui.backend.commands.status.followed import follow_nodes
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
-from ko_tui.backend.model.finding import Finding, OnFindings, Report, Severity, plain_facts, quiet, unread
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, plain_facts, quiet, unread
 from ko_tui.backend.model.names.printed_names import whole_name
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.texts.i18n import abbreviate, join, tr
@@ -140,7 +142,7 @@ def subnet_summary(subnet: Subnet) -> Finding:
     facts = {"name": subnet.name, "cidr": subnet.spec.cidr_block, "vpc": subnet.vpc, "free": free}
     title = tr("Subnet {name}", **facts)
     evidence = tr("{cidr} in VPC {vpc}; free addresses: {free}", **facts)
-    return Finding(Severity.OK, "subnet.addresses", title, evidence, object=subnet.name, facts=facts)
+    return untyped_finding(Severity.OK, "subnet.addresses", title, evidence, object=subnet.name, facts=facts)
 
 
 def _cluster_groups(
@@ -159,7 +161,9 @@ def _cluster_groups(
         checks += blocked_by(connections, "Subnet", subnet)
         if connections.not_checked and not connections.is_error:
             title = tr("Connections from pods")
-            checks.append(Finding(Severity.SKIPPED, "connection.skipped", title, connections.not_checked))
+            checks.append(
+                untyped_finding(Severity.SKIPPED, "connection.skipped", title, connections.not_checked)
+            )
         return checks
 
     return [
@@ -204,7 +208,9 @@ def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) ->
         return []
     seen = abbreviate(leftovers, MAX_EXAMPLES, "; ")
     facts = plain_facts({"interfaces": seen})
-    result = partial(Finding, key="interface.errors", title=tr("Open vSwitch interfaces"), object=node)
+    result = partial(
+        untyped_finding, key="interface.errors", title=tr("Open vSwitch interfaces"), object=node
+    )
     if not leftovers:
         return [result(Severity.OK, evidence=tr("no errors"), facts=facts)]
     advice = tr("Left over from deleted pods; kube-ovn-cni should have removed them.")

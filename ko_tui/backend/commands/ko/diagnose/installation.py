@@ -19,7 +19,9 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.backend.model.facts.controller import predates
 from ko_tui.backend.model.facts.rollout_state import rollout_of
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.texts.i18n import tr
 
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
@@ -29,7 +31,7 @@ _CORE_CRDS = ("vpcs", "subnets", "ips", "vlans", "provider-networks")  # every r
 
 def check_crds(cluster: Cluster) -> list[Finding]:
     """Check that the API server has the kinds of Kube-OVN."""
-    result = partial(Finding, key="kinds.missing", title=tr("kubeovn.io CRDs"))
+    result = partial(untyped_finding, key="kinds.missing", title=tr("kubeovn.io CRDs"))
     try:
         installed = {crd.name for crd in cluster.source.list(CRDS).items}
     except ForbiddenError as error:
@@ -65,7 +67,7 @@ def check_accounts(cluster: Cluster) -> list[Finding]:
 
 def _check_exists(cluster: Cluster, resource: Resource, namespace: str, name: str) -> Finding:
     facts = {"plural": resource.plural, "name": name}
-    result = partial(Finding, key="account.missing", title=f"{resource.plural} {name}", facts=facts)
+    result = partial(untyped_finding, key="account.missing", title=f"{resource.plural} {name}", facts=facts)
     try:
         cluster.source.get(resource, namespace, name)
     except NotFoundError:
@@ -86,18 +88,18 @@ def check_system_workloads(cluster: Cluster, *, skips_kube_proxy: bool = False) 
     dns = _check_workload(cluster, "coredns", (DEPLOYMENTS, DAEMONSETS))
     if skips_kube_proxy:
         skipped = tr("--skip-kube-proxy is set")
-        proxy: Finding | None = Finding(Severity.SKIPPED, "workload.available", "kube-proxy", skipped)
+        proxy: Finding | None = untyped_finding(Severity.SKIPPED, "workload.available", "kube-proxy", skipped)
     else:
         proxy = _check_workload(cluster, "kube-proxy", (DAEMONSETS,))
     return [
-        dns or Finding(Severity.SKIPPED, "absent.coredns", "coredns", no_dns),
-        proxy or Finding(Severity.OK, "absent.kube-proxy", "kube-proxy", no_proxy),
+        dns or untyped_finding(Severity.SKIPPED, "absent.coredns", "coredns", no_dns),
+        proxy or untyped_finding(Severity.OK, "absent.kube-proxy", "kube-proxy", no_proxy),
     ]
 
 
 def _check_workload(cluster: Cluster, name: str, resources: Sequence[Resource]) -> Finding | None:
     """Check the workload ``name``, of the first of ``resources`` that has one. Return None if none has."""
-    result = partial(Finding, key="workload.available", title=name, facts={"name": name})
+    result = partial(untyped_finding, key="workload.available", title=name, facts={"name": name})
     if name == "kube-proxy" and os.environ.get("WITHOUT_KUBE_PROXY") == "true":
         return result(Severity.SKIPPED, evidence=tr("WITHOUT_KUBE_PROXY is set"))
     for resource in resources:

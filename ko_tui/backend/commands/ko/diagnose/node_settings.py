@@ -11,8 +11,10 @@ from ko_tui.backend.commands.ko import env_check
 from ko_tui.backend.commands.ko.diagnose.check_groups import CheckGroup
 from ko_tui.backend.commands.ko.node_checks import NodeChecker
 from ko_tui.backend.commands.ko.tuning import query as tuning
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.node_limit import NodeLimit
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.texts.i18n import tr
 
 NODE_CHECKERS: dict[str, NodeChecker] = {
@@ -70,5 +72,7 @@ def _problems(findings: Sequence[Finding]) -> set[tuple[str, str]]:
 
 def _left_out(evidence: str, advice: str, **facts: int) -> CheckGroup:
     title = tr("Node settings")
-    finding = Finding(Severity.SKIPPED, "settings.left_out", title, evidence, next_step=advice, facts=facts)
+    finding = untyped_finding(
+        Severity.SKIPPED, "settings.left_out", title, evidence, next_step=advice, facts=facts
+    )
     return CheckGroup(title, lambda: [finding])

@@ -11,7 +11,9 @@ from ko_tui.backend.access.cluster.pods import PINGER, rbac_command, runs_comman
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, NotInProfileError, ProgramStartError
 from ko_tui.backend.model.facts.pinger_output import Probe, parse_probes
-from ko_tui.backend.model.finding import Finding, OnFindings, Severity, unread
+from ko_tui.backend.model.finding import Finding, OnFindings, unread
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.texts.i18n import N_, tr
@@ -64,7 +66,9 @@ def run_pingers(
 
 
 def _outcome(severity: Severity, node: str, evidence: str, **facts: object) -> Finding:
-    return Finding(severity, "pinger.run", tr("Pinger"), tr(evidence, **facts), object=node, facts=facts)
+    return untyped_finding(
+        severity, "pinger.run", tr("Pinger"), tr(evidence, **facts), object=node, facts=facts
+    )
 
 
 def _missing_pingers(pods: list[Pod], node: str) -> list[Finding]:
@@ -121,6 +125,6 @@ def _probe_check(probe: Probe, node: str) -> Finding:
     severity = Severity.INFO if probe.lost else Severity.OK
     if probe.has_failed:
         severity = Severity.WARNING
-    return Finding(
+    return untyped_finding(
         severity, "pinger.reached", tr("Pinger"), probe.text, object=node, facts={"line": probe.text}
     )

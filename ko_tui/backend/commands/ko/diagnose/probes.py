@@ -20,7 +20,9 @@ from ko_tui.backend.commands.rollout import RolloutStuckError, Waiter
 from ko_tui.backend.commands.temporary.manifests import RUN_LABEL
 from ko_tui.backend.commands.temporary.run import TemporaryObjects, require_write_access
 from ko_tui.backend.model.facts.controller import controller_flags
-from ko_tui.backend.model.finding import Finding, OnFindings, OnText, Report, Severity, plain_facts, quiet
+from ko_tui.backend.model.finding import Finding, OnFindings, OnText, Report, plain_facts, quiet
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.addresses import ip_field
 from ko_tui.texts.i18n import join, tr
@@ -253,11 +255,11 @@ def probe_manifests(objects: TemporaryObjects, plan: ProbePlan) -> list[JsonObje
 
 
 def _creation_check(severity: Severity, evidence: str, **facts: object) -> Finding:
-    return Finding(severity, "probe.created", tr("Test objects"), evidence, facts=facts)
+    return untyped_finding(severity, "probe.created", tr("Test objects"), evidence, facts=facts)
 
 
 def _server_check(severity: Severity, name: str, evidence: str, advice: str = "", **facts: object) -> Finding:
-    return Finding(severity, "probe.server", tr("Test server"), evidence, "", advice, name, facts)
+    return untyped_finding(severity, "probe.server", tr("Test server"), evidence, "", advice, name, facts)
 
 
 def _unready_server_check(pod: Pod, namespace: str) -> Finding:
@@ -272,7 +274,7 @@ def _unready_server_check(pod: Pod, namespace: str) -> Finding:
 
 
 def _removal_checks(left: Sequence[str]) -> list[Finding]:
-    result = partial(Finding, key="probe.removed", title=tr("Test objects"))
+    result = partial(untyped_finding, key="probe.removed", title=tr("Test objects"))
     if not left:
         return [result(Severity.OK, evidence=tr("all created objects were removed"))]
     advice = tr("To remove it, run ko-tui --allow-write cleanup.")

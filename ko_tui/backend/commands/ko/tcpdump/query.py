@@ -14,7 +14,6 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ko.tcpdump.merger import PacketMerger
 from ko_tui.backend.commands.ko.tcpdump.options import TimeFormat, translate_options
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
-from ko_tui.backend.model.finding import Finding, Severity
 from ko_tui.backend.model.names.logical_ports import adjacent_port, find_port, port_owner, provider_interface
 from ko_tui.backend.model.names.lookup import find_nic
 from ko_tui.backend.model.packets.capture import (
@@ -27,6 +26,8 @@ from ko_tui.backend.model.packets.capture import (
 from ko_tui.backend.model.packets.decode import EndpointPacket
 from ko_tui.backend.model.packets.pcap import PcapWriter
 from ko_tui.backend.model.packets.targets import check_interface
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.arguments import OUTPUT
@@ -136,7 +137,7 @@ class Tcpdump(Query[Result], frozen=True):
         output.close()
         for problem in problems:
             frontend.note(problem)
-        findings = [Finding(Severity.UNKNOWN, "capture.failed", problem) for problem in problems]
+        findings = [untyped_finding(Severity.UNKNOWN, "capture.failed", problem) for problem in problems]
         return Result(ok=None if problems else True, findings=findings)
 
     def _first_endpoint(self, cluster: Cluster) -> tuple[str, str]:

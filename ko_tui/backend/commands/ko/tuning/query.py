@@ -19,8 +19,10 @@ from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.model.facts.routes import Link, parse_links
 from ko_tui.backend.model.facts.switch_ports import encap_settings
 from ko_tui.backend.model.facts.tunnel_devices import mtu_facts
-from ko_tui.backend.model.finding import Finding, Report, Severity, quiet, unread
+from ko_tui.backend.model.finding import Finding, Report, quiet, unread
 from ko_tui.backend.model.findings import finding_of
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import SmallMtu
 from ko_tui.errors import UsageError
@@ -89,7 +91,7 @@ class Tuning(Query[ReportResult], frozen=True):
         for problem in problems:
             frontend.note(problem)
         failures = [unread(self.action, problem) for problem in problems]
-        removed = Finding(Severity.OK, "module.removed", tr("The module was removed"))
+        removed = untyped_finding(Severity.OK, "module.removed", tr("The module was removed"))
         return report_result(Report(self.action, failures or [removed]))
 
 
@@ -131,7 +133,9 @@ def check_settings(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | No
     checks.append(_mtu(mtu_facts(links, nic, encap.get("type", "geneve")), node))
     value = settings.partition("\n")[0].strip()
     title = tr("Open vSwitch settings")
-    checks.append(Finding(Severity.OK, "ovs.other_config", title, value, object=node, facts={"value": value}))
+    checks.append(
+        untyped_finding(Severity.OK, "ovs.other_config", title, value, object=node, facts={"value": value})
+    )
     return checks
 
 
@@ -142,7 +146,7 @@ def _tunnel_nic(links: Iterable[Link], address: str) -> str:
 
 
 def _cpu_governor(governor: str, node: str) -> Finding:
-    result = partial(Finding, key="cpu.governor", title=tr("CPU frequency governor"), object=node)
+    result = partial(untyped_finding, key="cpu.governor", title=tr("CPU frequency governor"), object=node)
     if not governor:
         return result(Severity.SKIPPED, evidence=tr("no frequency scaling here (a virtual machine?)"))
     if governor == "performance":
@@ -153,7 +157,7 @@ def _cpu_governor(governor: str, node: str) -> Finding:
 
 def _ring_buffers(output: str, nic: str, node: str) -> Finding:
     """Check the output of ``ethtool -g``, which has the maximums first and then the current settings."""
-    result = partial(Finding, key="nic.ring", title=tr("Ring buffers"), object=node)
+    result = partial(untyped_finding, key="nic.ring", title=tr("Ring buffers"), object=node)
     maximums, _, current = output.partition("Current hardware settings")
     limits = _ring_sizes(maximums)
     if not limits:
@@ -183,14 +187,16 @@ def _offloads(output: str, nic: str, node: str) -> Iterator[Finding]:
         name = key.removeprefix("offload.")
         if state := states.get(name):
             facts = {"nic": nic, "state": state}
-            check = Finding(Severity.OK, key, name, join(": ", (nic, state)), object=node, facts=facts)
+            check = untyped_finding(
+                Severity.OK, key, name, join(": ", (nic, state)), object=node, facts=facts
+            )
             yield check if state == "on" else replace(check, next_step=tr(advice))
 
 
 def _mtu(facts: dict[str, Any], node: str) -> Finding:
     """Check that the tunnel device can carry the largest packets of pods."""
     result = partial(
-        Finding, key=SmallMtu.key, title=tr("MTU of ovn0"), object=node, facts={"node": node, **facts}
+        untyped_finding, key=SmallMtu.key, title=tr("MTU of ovn0"), object=node, facts={"node": node, **facts}
     )
     if not (facts["inner"] and facts["outer"]):
         return result(Severity.SKIPPED, evidence=tr("ovn0 or the tunnel's NIC was not found here"))

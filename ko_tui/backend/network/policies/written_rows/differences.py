@@ -4,11 +4,13 @@ from collections.abc import Iterable
 from typing import Any, ClassVar, NamedTuple, Self
 
 from ko_tui.backend.access.objects import HasMetadata
-from ko_tui.backend.model.finding import Finding, Severity
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.model.path import AclPassage, PacketPath
 from ko_tui.backend.model.row_subjects import row_subject
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.difference import Difference, last_change
 from ko_tui.backend.network.policies.rows import ACL_ACTIONS, LOGGED_ACTIONS_ANNOTATION
 from ko_tui.ovn.addresses import in_networks
@@ -120,7 +122,9 @@ class PolicyDifference(Difference, frozen=True, kw_only=True):
         """Return the note for a connection that it affects."""
         title = tr(self.on_connection, kind=self.case, name=self.label, seen=self.describe())
         facts = {SKIPS_POLICY: True, "table": self.table}
-        return Finding(Severity.WARNING, self.key, title, next_step=self.fix, facts=facts, cause=self.owner)
+        return untyped_finding(
+            Severity.WARNING, self.key, title, next_step=self.fix, facts=facts, cause=self.owner
+        )
 
 
 class NotInForce(PolicyDifference, frozen=True):

@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from functools import cache
 
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.row_subjects import TableRow
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.difference import Difference, nbctl_command
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
 from ko_tui.backend.network.policies.security_groups import DEFAULT_GROUP

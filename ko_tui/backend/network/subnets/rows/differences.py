@@ -4,10 +4,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import ClassVar
 
 from ko_tui.backend.model.facts.nat import Translation
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath, Routing
 from ko_tui.backend.model.problem import ROW, ObjectKey, Problem
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.gateways.routes import DeadRoute
 from ko_tui.backend.network.ports.rows import Disabled

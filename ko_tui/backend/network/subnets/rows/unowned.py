@@ -14,11 +14,11 @@ from ko_tui.backend.access.kinds.registry import KINDS, OVN_NAT_KINDS
 from ko_tui.backend.access.kinds.services import RouterLBRule
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.static_routes import LEARNED_ROUTE_ID, POD_GATEWAY_PRIORITY
-from ko_tui.backend.model.finding import Severity
 from ko_tui.backend.model.model import Index, Model
 from ko_tui.backend.model.problem import ADDRESS, Layer, ObjectKey, Problem, Subject
 from ko_tui.backend.model.releases import always_shares_balancers, is_modelled
 from ko_tui.backend.model.row_subjects import TableRow, row_subject
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.difference import Difference, last_change, nbctl_command
 from ko_tui.backend.network.ports.rows import SharedAddress
 from ko_tui.backend.network.subnets.rows.effects import row_title
