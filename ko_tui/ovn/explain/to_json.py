@@ -103,7 +103,8 @@ def _object(reference: ObjectRef) -> dict[str, Any]:
 def _outcome(outcome: Outcome) -> dict[str, Any]:
     return {
         "verdict": str(outcome.verdict),
-        **fields_of(outcome, "reason datapath pipeline port port_type"),
+        "reason": str(outcome.reason),
+        **fields_of(outcome, "datapath pipeline port port_type"),
         "stage": outcome.stage.name if outcome.stage else "",
         "uuid": outcome.stage.uuid if outcome.stage else "",
     }

@@ -5,13 +5,7 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.trace_model import (
-    GATEWAY_SNAT,
-    IMPOSSIBLE_STATE,
     NO_LOCAL_BACKEND,
-    NO_PORT,
-    NO_TABLE,
-    REMOTE,
-    UNFINISHED,
     Block,
     Outcome,
     Stage,
@@ -20,6 +14,7 @@ from ko_tui.ovn.output.trace_model import (
     TraceNode,
     lines_of,
 )
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
@@ -28,17 +23,20 @@ NEIGHBOUR_ADVERTISEMENTS = frozenset({"nd_na", "nd_na_router"})
 # Blocks in which OVN makes another packet because this one cannot be forwarded.
 REFUSALS = frozenset({"tcp_reset", "sctp_abort", "reject", "icmp4", "icmp6", "icmp4_error", "icmp6_error"})
 RESOLVERS = frozenset({"arp", "nd_ns"})  # the packet waits in ovn-controller until its next hop is known
-_REPLY_STAGES = {"ls_in_dhcp_response": "dhcp", "ls_in_dns_response": "dns", "lr_in_nd_ra_response": "nd_ra"}
-_REPLY_ACTIONS = {"arp.op = 2;": "arp", "icmp4.type = 0;": "icmp", "icmp6.type = 129;": "icmp"}
+_REPLY_STAGES = {
+    "ls_in_dhcp_response": Reason.DHCP,
+    "ls_in_dns_response": Reason.DNS,
+    "lr_in_nd_ra_response": Reason.ND_RA,
+}
+_REPLY_ACTIONS = {"arp.op = 2;": Reason.ARP, "icmp4.type = 0;": Reason.ICMP, "icmp6.type = 129;": Reason.ICMP}
 _SUMMARY_REPLIES = {  # for a summary, which has no table names
     **_REPLY_ACTIONS,
-    "udp.src = 67;": "dhcp",
-    "udp.src = 547;": "dhcp",
-    "udp.src = 53;": "dns",
+    "udp.src = 67;": Reason.DHCP,
+    "udp.src = 547;": Reason.DHCP,
+    "udp.src = 53;": Reason.DNS,
 }
-_ERROR_REPLIES = frozenset(
-    {"reject", "ttl", "too_big", "only_ping", "no_backend"}
-)  # the sender gets an error
+# The sender gets an error.
+_ERROR_REPLIES = frozenset({Reason.REJECT, Reason.TTL, Reason.TOO_BIG, Reason.ONLY_PING, Reason.NO_BACKEND})
 _VERDICT_BITS = ("reg8[17]", "reg8[18]", "reg0[15]")  # what a flow sets for a later one to drop or reject
 _TO_CONTROLLER = regex(
     r"^(?:trigger_event|dhcp6_reply|handle_dhcpv6_reply|igmp|handle_svc_check|handle_bfd_msg|bfd)\b"
@@ -61,8 +59,8 @@ class _Branch(Struct):
     block: Block | None = None
     stage: Stage | None = None
     ended: bool = False
-    replied: str = ""  # the kind of reply that OVN made: arp, nd, icmp, dhcp, dns, nd_ra
-    refused: str = ""  # why OVN replaced the traced packet with an error
+    replied: Reason = Reason.NONE  # the kind of reply that OVN made
+    refused: Reason = Reason.NONE  # why OVN replaced the traced packet with an error
     resolving: bool = False
     reached_controller: bool = False
     began: bool = False
@@ -82,7 +80,7 @@ def judge(trace: Trace) -> None:
     first = next((node for node in trace.children if isinstance(node, Block)), None)
     if first is not None and first.kind == "ingress" and first.inport == "(unnamed)":
         trace.outcomes = [
-            Outcome(Verdict.UNKNOWN, datapath=first.datapath, pipeline="ingress", reason=NO_PORT)
+            Outcome(Verdict.UNKNOWN, datapath=first.datapath, pipeline="ingress", reason=Reason.NO_PORT)
         ]
         trace.verdict = Verdict.UNKNOWN
         return
@@ -103,7 +101,7 @@ def overall_verdict(trace: Trace) -> Verdict:
 def _precedence(trace: Trace) -> tuple[Verdict, ...]:
     """Return the verdicts that can stand for the whole trace, the strongest first."""
     reasons = {outcome.reason for outcome in trace.outcomes}
-    if IMPOSSIBLE_STATE in reasons:
+    if Reason.IMPOSSIBLE_STATE in reasons:
         return (Verdict.DELIVERED,)
     replies = {outcome.reason for outcome in trace.outcomes if outcome.verdict is Verdict.REPLIED}
     if replies and trace.flow.startswith(("arp", "icmp6")) and reasons.isdisjoint(_ERROR_REPLIES):
@@ -171,12 +169,12 @@ class _Judge:
     def _note_generated_packet(self, block: Block, branch: _Branch) -> None:
         """Update a branch for a block in which OVN generates another packet."""
         if block.kind in NEIGHBOUR_ADVERTISEMENTS:
-            branch.replied = "nd"
+            branch.replied = Reason.ND
         elif block.kind in REFUSALS and not branch.refused:
             branch.refused = self._end(branch, Verdict.DROPPED, sent=f"{block.kind} {{")
         elif block.kind in RESOLVERS and not branch.resolving:
             branch.resolving = True
-            self._end(branch, Verdict.CONTROLLER, "resolve")
+            self._end(branch, Verdict.CONTROLLER, Reason.RESOLVE)
 
     def _follow(self, nodes: list[TraceNode], branch: _Branch) -> None:
         """Follow the nodes within a block. Stages continue the branch, and indented blocks fork it."""
@@ -230,17 +228,18 @@ class _Judge:
                     True  # The ingress pipeline of the peer port continues it, or it is only a copy.
                 )
             elif line.output.type == "patch" and branch.stage is self._last:
-                self._end(branch, Verdict.UNKNOWN, UNFINISHED)  # It has a peer, so the text was cut off.
+                # It has a peer, so the text was cut off.
+                self._end(branch, Verdict.UNKNOWN, Reason.UNFINISHED)
             else:
                 self._output(line, branch)
         elif line.kind == "action":
             self._action(line.text, branch)
         elif line.text == NO_LOCAL_BACKEND:
-            self._end(branch, Verdict.DROPPED, "no_local_backend")
+            self._end(branch, Verdict.DROPPED, Reason.NO_LOCAL_BACKEND)
         elif line.text.startswith(_MIRROR_OMITTED) and line.kind == "comment":
             branch.ended = True  # This is a mirror's copy, not the packet.
         elif line.text.startswith("/* omitting output") and line.kind == "comment":
-            self._end(branch, Verdict.DROPPED, "loopback")
+            self._end(branch, Verdict.DROPPED, Reason.LOOPBACK)
 
     def _action(self, action: str, branch: _Branch) -> None:
         branch.action = action
@@ -265,50 +264,50 @@ class _Judge:
         elif branch.replied:
             self._end(branch, Verdict.REPLIED, branch.replied, port, kind)
         elif kind == "remote":
-            self._end(branch, Verdict.UNKNOWN, REMOTE, port, kind)
+            self._end(branch, Verdict.UNKNOWN, Reason.REMOTE, port, kind)
         else:
-            self._end(branch, Verdict.DELIVERED, "output", port, kind)
+            self._end(branch, Verdict.DELIVERED, Reason.OUTPUT, port, kind)
 
     def _close(self, branch: _Branch) -> None:
         """End a branch whose text stops without an output or a drop."""
         if branch.began and not branch.ended and (ending := self._implicit_ending(branch)):
             self._end(branch, *ending)
 
-    def _implicit_ending(self, branch: _Branch) -> tuple[Verdict, str] | None:
+    def _implicit_ending(self, branch: _Branch) -> tuple[Verdict, Reason] | None:
         stage = branch.stage
         last_actions = [branch.action] if stage is None else stage.actions[-1:]
         if last_actions == ["ct_snat;"]:
-            return Verdict.UNKNOWN, GATEWAY_SNAT
+            return Verdict.UNKNOWN, Reason.GATEWAY_SNAT
         if stage is None and branch.action and not _CONTINUES.match(branch.action):
-            return Verdict.DROPPED, NO_TABLE
+            return Verdict.DROPPED, Reason.NO_TABLE
         if branch.block is self._last is not None:
-            return Verdict.UNKNOWN, UNFINISHED
+            return Verdict.UNKNOWN, Reason.UNFINISHED
         if stage is None or branch.resolving or branch.refused:
             return None
         return _controller_ending(stage) if branch.reached_controller else self._ending_in(stage)
 
-    def _ending_in(self, stage: Stage) -> tuple[Verdict, str]:
-        """Return how a branch ends in its last stage. The reason of a plain drop is "": the flow decides it."""
+    def _ending_in(self, stage: Stage) -> tuple[Verdict, Reason]:
+        """Return how a branch ends in its last stage. A plain drop has no reason yet: the flow decides it."""
         last_action = stage.actions[-1] if stage.actions else ""
         if is_acl_drop(stage, self._trace):
-            return Verdict.DROPPED, ""
+            return Verdict.DROPPED, Reason.NONE
         if stage is self._last and not _SILENT_END.match(last_action):
-            return Verdict.UNKNOWN, UNFINISHED
+            return Verdict.UNKNOWN, Reason.UNFINISHED
         if last_action == "output;":
-            return Verdict.DROPPED, "no_output"
+            return Verdict.DROPPED, Reason.NO_OUTPUT
         if any(map(_CONTINUES.match, stage.actions)):
-            return Verdict.UNKNOWN, UNFINISHED
-        return Verdict.DROPPED, ""
+            return Verdict.UNKNOWN, Reason.UNFINISHED
+        return Verdict.DROPPED, Reason.NONE
 
     def _end(
         self,
         branch: _Branch,
         verdict: Verdict,
-        reason: str = "",
+        reason: Reason = Reason.NONE,
         port: str = "",
         port_type: str = "",
         sent: str = "",
-    ) -> str:
+    ) -> Reason:
         """Record how a branch ended, and return the reason. ``sent`` is the action that replaced the packet."""
         branch.ended = True
         outcome = Outcome(
@@ -332,16 +331,16 @@ def _is_routine(action: str) -> bool:
     return action.startswith(("next;", "reg")) and not _sets_verdict(action)
 
 
-def _controller_ending(stage: Stage) -> tuple[Verdict, str]:
+def _controller_ending(stage: Stage) -> tuple[Verdict, Reason]:
     has_no_backend = any('"empty_lb_backends"' in action for action in stage.actions)
-    return Verdict.CONTROLLER, "no_backend" if has_no_backend else "controller"
+    return Verdict.CONTROLLER, Reason.NO_BACKEND if has_no_backend else Reason.CONTROLLER
 
 
 def _complete_drop(outcome: Outcome, branch: _Branch, sent: str) -> None:
     """Set the reason of a drop, and the stage that decided it."""
     stage = branch.stage
     if stage is None:
-        outcome.reason = NO_TABLE
+        outcome.reason = Reason.NO_TABLE
         outcome.port = branch.block.outport if branch.block else ""
         return
     if not outcome.reason:
@@ -350,7 +349,7 @@ def _complete_drop(outcome: Outcome, branch: _Branch, sent: str) -> None:
         outcome.reason = reason_of(decided.name, decided.match, " ".join([*decided.actions, sent]))
     if branch.impossible and "_acl" in stage.name:
         outcome.verdict = Verdict.UNKNOWN
-        outcome.reason = IMPOSSIBLE_STATE
+        outcome.reason = Reason.IMPOSSIBLE_STATE
 
 
 def _find_continued_outputs(trace: Trace) -> set[int]:

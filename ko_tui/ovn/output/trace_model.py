@@ -9,6 +9,7 @@ from typing import Literal
 
 from msgspec import Struct, field
 
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex
 
@@ -130,7 +131,7 @@ class Outcome(Struct):
     port: str = ""
     port_type: str = ""
     stage: Stage | None = None
-    reason: str = ""  # a key: of a drop one of reason_of(), else "output", "arp", "unfinished", ...
+    reason: Reason = Reason.NONE
     decided: Stage | None = None
 
 
@@ -238,24 +239,3 @@ def _conntrack_passes(trace: Trace) -> tuple[int | None, int]:
 
 
 NO_LOCAL_BACKEND = "/* No backend on this node. */"  # only the simulator prints it
-UNFINISHED = "unfinished"  # the reason of a branch that has no end in the text
-UNBOUND = "unbound"
-"""The reason of a branch that ends at a port which is not bound to a node."""
-UNCONNECTED = "unconnected"
-"""The reason of a branch that ends between a gateway router and a distributed one."""
-MISROUTED = "misrouted"
-"""The reason of a branch that a route takes to a node, past the receiver's subnet."""
-NOT_IN_TEXT = (UNBOUND, UNCONNECTED, MISROUTED)
-"""Reasons that come from the databases, since the output of ovn-trace does not show them."""
-NO_PORT = "no_port"
-"""The reason of a trace that began on a datapath without the packet's port, such as a router of its switch's name."""
-GATEWAY_SNAT = "gateway_snat"
-"""The reason of a branch behind ``ct_snat;`` alone: ovn-trace follows it no further on a gateway router."""
-REMOTE = "remote"  # the reason of a branch that leaves for another zone or cluster (OVN interconnection)
-NO_TABLE = "no_table"  # the reason of a drop in a summary, which has no tables
-IMPOSSIBLE_STATE = "impossible_state"
-"""The reason of a branch that access rules dropped while its connection was new and established at once.
-
-``ovn-trace`` adds its default, established, to the ``ct.new`` that ``kubectl ko trace`` 1.10 to 1.13.2 passes.
-No allow rule matches such a packet, so the drop has no meaning.
-"""

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 
+from ko_tui.ovn.reason import Reason
 from ko_tui.render.cells import short_hosts
 from ko_tui.render.flows.traffic import rate_text
 from ko_tui.render.glyphs import glyphs
@@ -69,7 +70,9 @@ def _traffic_text(traffic: DroppedTraffic) -> str:
 
 
 def _rule_text(drops: RuleDrops) -> str:
-    is_of_policy = drops.reason in ("acl", "reject") and not drops.owner_label.startswith(("Pod ", "Subnet "))
+    is_of_policy = drops.reason in (Reason.ACL, Reason.REJECT) and not drops.owner_label.startswith(
+        ("Pod ", "Subnet ")
+    )
     return drops.owner_label if drops.owner_label and is_of_policy else drops.rule
 
 

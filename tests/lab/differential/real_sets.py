@@ -5,9 +5,9 @@ from itertools import count as count_from
 from random import Random
 
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports
-from ko_tui.ovn.output.trace_model import UNBOUND, UNCONNECTED
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.packet import MAX_PORT, Protocol
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.sets.connections import Connection, ConnectionSets
 from ko_tui.ovn.sets.endings import Fate
 from ko_tui.ovn.sets.evaluation import Extent
@@ -75,7 +75,7 @@ def _broken_binding(check: SetCheck, member: Connection) -> str:
         stop_at_unbound_ports(
             trace, first.datapath.ports[first.state["inport"]].name, bindings_of(check.simulator)
         )
-        if reasons := {outcome.reason for outcome in trace.outcomes} & {UNBOUND, UNCONNECTED}:
+        if reasons := {outcome.reason for outcome in trace.outcomes} & {Reason.UNBOUND, Reason.UNCONNECTED}:
             return reasons.pop()
         if any(map(bindings_of(check.simulator).localnet_of_external, trace.outputs)):
             return "external port"  # it leaves by the localnet port

@@ -26,7 +26,8 @@ from ko_tui.backend.paths.trace.request import parse_line, parse_words
 from ko_tui.ovn.effects import STOPPING, UNCERTAIN, Effect
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace
+from ko_tui.ovn.output.trace_model import Outcome, Trace
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
@@ -247,7 +248,7 @@ def test_what_leaves_for_the_physical_network_is_lost_when_a_pod_has_the_address
     port = "localnet.ovn-external"
     trace = Trace("", outcomes=[Outcome(Verdict.DELIVERED, "ovn-external", port=port, port_type="localnet")])
     stop_where_misrouted(trace, plan.source, address, "", port_bindings(session))
-    assert (trace.outcomes[0].reason == MISROUTED) == lost
+    assert (trace.outcomes[0].reason == Reason.MISROUTED) == lost
 
 
 @pytest.mark.sample(cases=1)

@@ -27,6 +27,7 @@ from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.output.trace_model import Outcome, Trace
 from ko_tui.ovn.packet import Packet, Protocol
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from tests.support.changed_model import changed_model
 
@@ -58,7 +59,7 @@ def delivered(destination: Endpoint = SERVER, to: str = SERVER.lsp, **fields: An
     packet = Packet(
         CLIENT.lsp, "net", CLIENT.mac, SERVER.mac, Protocol.TCP, CLIENT.ips[0], destination.ips[0], 4000, 80
     )
-    outcomes = [Outcome(Verdict.DELIVERED, "net", port=to, reason="output")]
+    outcomes = [Outcome(Verdict.DELIVERED, "net", port=to, reason=Reason.OUTPUT)]
     trace = Trace("", outcomes=outcomes, verdict=Verdict.DELIVERED)
     flows = ExplainedTrace(trace, Verdict.DELIVERED, "OVN allows it.", outcomes=outcomes)
     return TracedPacket(replace(packet, **fields), CLIENT, destination, flows, requested=destination.key)

@@ -33,6 +33,7 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.explain.objects import object_json, owner_label
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
@@ -90,7 +91,7 @@ class RuleDrops(Struct, frozen=True):
     @property
     def is_size_check(self) -> bool:
         """Whether it follows ``check_pkt_larger``, where Open vSwitch 3.1 and 3.5 count a packet for both outcomes."""
-        return self.reason == "too_big"
+        return self.reason == Reason.TOO_BIG
 
     @property
     def in_kernel(self) -> bool:

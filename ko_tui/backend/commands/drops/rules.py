@@ -45,6 +45,7 @@ from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.ovsdb.rows import Row
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
@@ -53,7 +54,9 @@ OVS_COUNTERS = "Open vSwitch"  # the ``where`` of a counter of the datapath
 SECURITY_GROUP_DENY_ALL = "@ovn.sg.kubeovn_deny_all"  # the port group of all pods that have security groups
 DESTINATION_ADDRESS = regex(r"\bip[46]\.dst == ([0-9a-fA-F.:]+)(?![0-9a-fA-F.:/])")
 
-ROUTINE_REASONS = frozenset({"loopback", "multicast", "broadcast", "neighbour", "nd_rs", "no_local_port"})
+ROUTINE_REASONS = frozenset(
+    {Reason.LOOPBACK, Reason.MULTICAST, Reason.BROADCAST, Reason.NEIGHBOUR, Reason.ND_RS, "no_local_port"}
+)
 """The reasons of drops that every network has: copies of a multicast packet that have no receiver."""
 
 ENFORCING_STAGE = regex(r"ls_(in|out)_(apply_port_sec|acl\w*_action)$")
@@ -200,7 +203,7 @@ class RuleResolver:
             text = tr("no route, or queued for ARP/ND and lost if no reply")
         elif name == "lr_in_arp_request":  # ovn-controller keeps the packet, and sends it after a reply
             text = tr("queued for ARP/ND; lost if no reply")
-        elif reason == "no_route":
+        elif reason == Reason.NO_ROUTE:
             with suppress(KoError):  # this only refines the text
                 # The packets' destinations are not known, but a default route would match them all.
                 text = why_route_unused(self._cluster, datapath_name, dst="0.0.0.0") or text
@@ -217,7 +220,7 @@ class RuleResolver:
     ) -> ObjectRef | None:
         """Return the Service or pod that a flow is for, where its northbound row is shared by many."""
         with suppress(KoError):  # the owner of the northbound row is named instead
-            if reason == "no_backend":
+            if reason == Reason.NO_BACKEND:
                 address = DESTINATION_ADDRESS.search(match)
                 return services_by_address(self._cluster).get(address[1]) if address else None
             if SECURITY_GROUP_DENY_ALL in match and datapath is not None:
@@ -286,16 +289,16 @@ def stand_in_flow(cookie: str, datapath_key: int) -> OpenFlow:
 def _physical_reason(flow: OpenFlow) -> str:
     """Return why a flow without a logical flow drops. Most table numbers differ by release, so its match decides."""
     if flow.priority == TABLE_MISS:
-        return "implicit"
+        return Reason.IMPLICIT
     if is_foreign_drop(flow):
         return "foreign"
     if flow.actions == PORT_SECURITY_ACTIONS:
-        return "port_security"
+        return Reason.PORT_SECURITY
     keys = logical_keys(flow.match)
     if "reg14" in keys and keys["reg14"] == keys.get("reg15"):
-        return "loopback"
+        return Reason.LOOPBACK
     if flow.match or flow.cookie != NO_COOKIE:
-        return "explicit"
+        return Reason.EXPLICIT
     if not flow.table:
         return "unknown_port"
     return "no_interface" if flow.table >= LOG_TO_PHY else "no_local_port"

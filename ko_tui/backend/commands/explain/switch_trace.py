@@ -15,6 +15,7 @@ from ko_tui.ovn.output import ofproto_trace
 from ko_tui.ovn.output.ofproto_trace import OfBlock, OfRule, OfTrace, OfVerdict
 from ko_tui.ovn.output.sections import Section
 from ko_tui.ovn.ovs_flow import connection_fields, match_fields, read_flow
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.texts.catalog import find_text, text_for
 from ko_tui.texts.i18n import N_, tr
@@ -151,11 +152,11 @@ def _reason_headline(reason: TraceReason) -> str:
 def _next_step(trace: OfTrace, reason: TraceReason | None) -> str:
     if reason is None:
         return find_text(f"openflow.next.{trace.drop_reason}") or ""
-    if reason.key == "ttl" and match_fields(reason.lookup.match).get("nw_ttl") == "0":
+    if reason.key == Reason.TTL and match_fields(reason.lookup.match).get("nw_ttl") == "0":
         return tr(
             "A TTL of 0 is the default of ofproto/trace. Add nw_ttl=64 to the packet, and trace it again."
         )
-    if reason.key == "no_route":
+    if reason.key == Reason.NO_ROUTE:
         return tr("List the routes: {command}", command="ko-tui nbctl lr-route-list ROUTER")
     return text_for("openflow.next.input_port") if reason.key == "unknown_port" else ""
 

@@ -26,7 +26,7 @@ from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.ovn.effects import STOPPING, UNCERTAIN, Effect, Part
-from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
+from ko_tui.ovn.reason import NOT_IN_TEXT
 from ko_tui.texts.i18n import join, tr
 
 FROM_TRACE = "follow.trace"  # the key of a cause that repeats the verdict of the trace

@@ -22,6 +22,7 @@ from ko_tui.backend.paths.diagnosis.kube_ovn_policies import acl_match
 from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
 from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.reason import Reason
 
 # Open vSwitch updates its flow counters with a delay, so they are read more than once.
 _COUNTER_READS = 2
@@ -79,9 +80,9 @@ def _check_drop_counters(span: Span, evidence: LossEvidence) -> Finding | None:
         return None
     node = span.start.node
     drops = min(candidates, key=lambda candidate: _distance(span, candidate))
-    if drops.reason == "implicit" or (drops.reason == "no_interface" and span.end.interface):
+    if drops.reason == Reason.IMPLICIT or (drops.reason == "no_interface" and span.end.interface):
         return cause("no_flow", node=node, table=drops.flow.table)
-    if drops.reason == "unknown_mac" and (finding := _check_neighbour_mac(span, drops, evidence)):
+    if drops.reason == Reason.UNKNOWN_MAC and (finding := _check_neighbour_mac(span, drops, evidence)):
         return finding
     key = "old_rule" if nodes_with(evidence.cluster, Disconnected, [node]) else "rule"
     return cause(key, node=node, rule=_rule_with_match(drops))
@@ -106,7 +107,7 @@ def _may_have_dropped(span: Span, drops: RuleDrops, evidence: LossEvidence) -> b
     """Return whether a rule is on the path of the missing packets, matches them, and dropped about as many."""
     lost = len(span.missing)
     # One datapath flow handles all sizes, so the rule for large packets also counts those that passed.
-    counted = lost + len(span.arrived_sizes) if drops.reason == "too_big" else lost
+    counted = lost + len(span.arrived_sizes) if drops.reason == Reason.TOO_BIG else lost
     if (
         drops.routine
         or drops.in_kernel
@@ -138,7 +139,7 @@ def _distance(span: Span, drops: RuleDrops) -> tuple[bool, bool, int]:
     """Return a sort key that puts the likeliest rule first: by packet size, then by address, then by count."""
     addresses = span.path.source_addresses() | span.path.target_addresses()
     return (
-        span.loses_only_large_packets and drops.reason != "too_big",
+        span.loses_only_large_packets and drops.reason != Reason.TOO_BIG,
         addresses.isdisjoint(re.split("[,=/]", drops.flow.match)),
         abs((drops.new or 0) - len(span.missing)),
     )
@@ -155,7 +156,7 @@ def _check_neighbour_mac(span: Span, drops: RuleDrops, evidence: LossEvidence) -
 
 def _rule_with_match(drops: RuleDrops) -> str:
     """Return the description of a rule, with the match of an ACL or of a flow that has no logical flow."""
-    if drops.reason == "acl":
+    if drops.reason == Reason.ACL:
         match = acl_match(drops.logical_match)
     else:
         match = drops.flow.match if drops.flow.cookie == NO_COOKIE else ""

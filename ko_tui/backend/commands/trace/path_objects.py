@@ -17,6 +17,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.settings import subnet_with_range
 from ko_tui.ovn.effects import Basis, Part
 from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.ovn.reason import BY_ACLS
 
 _AT_A_POD = (Part.DEVICE, Part.FIREWALL, Part.ROUTE, Part.SOCKET, Part.OPENFLOW, Part.METER)
 
@@ -99,7 +100,7 @@ def stated_objects(model: Model, result: Connection) -> set[ObjectKey]:
 
 def is_filtered(result: Connection) -> bool:
     """Return whether an ACL drops the request or the reply."""
-    return any(leg.traced.reason in ("acl", "acl_default", "reject") for leg in result.path.all_legs)
+    return any(leg.traced.reason in BY_ACLS for leg in result.path.all_legs)
 
 
 def _steering_objects(model: Model, result: Connection) -> Iterator[ObjectKey]:

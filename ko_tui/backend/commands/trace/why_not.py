@@ -14,7 +14,7 @@ from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.verdict import headline
-from ko_tui.ovn.output.trace_model import NOT_IN_TEXT
+from ko_tui.ovn.reason import NOT_IN_TEXT, Reason
 from ko_tui.ovn.simulate.clauses import clause_json, evaluate_clause
 from ko_tui.ovn.simulate.rivals import conditions
 from ko_tui.ovn.simulate.simulator import Simulation
@@ -63,7 +63,7 @@ def explain_drops(
         for end in flows.outcomes
         if end.verdict.effect is Effect.STOPS
         and end.reason not in NOT_IN_TEXT
-        and (end.reason != "loopback" or len(flows.outcomes) == 1)
+        and (end.reason is not Reason.LOOPBACK or len(flows.outcomes) == 1)
     }
     deciding = make_rail(flows).deciding_stage()
     stages = [each for each in flows.stages if id(each.stage) in drops] or flows.stages[

@@ -17,6 +17,7 @@ from ko_tui.ovn.language.lexer import mac
 from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import BROADCAST, multicast_mac, with_port
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.simulate.clauses import next_hop_of, state_of
 from ko_tui.ovn.simulate.conntrack import Tracker, connection_key
 from ko_tui.ovn.simulate.flow_index import Step
@@ -101,7 +102,7 @@ class Passage:
     def _filter_outcomes(self) -> list[Outcome]:
         with SIMULATOR_LOCK:
             outcomes = self._simulation.tree().outcomes if self._simulation else ()
-        return [each for each in outcomes if each.reason in ("acl", "reject")]
+        return [each for each in outcomes if each.reason in (Reason.ACL, Reason.REJECT)]
 
     @property
     def is_unknown(self) -> bool:

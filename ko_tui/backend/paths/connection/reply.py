@@ -38,8 +38,8 @@ from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.errors import UsageError
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect, Part
-from ko_tui.ovn.output.trace_model import REMOTE
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, tr
 
@@ -101,7 +101,11 @@ def _reply_obstacle(reply: Leg, request: Leg) -> Hop | None:
         if not end.stops:
             return ignored_reply(reply, request) or (None if end.passes else end.in_reply())
         return lost_reply(reply, end.statement.title)
-    if reply.traced.reason == REMOTE and is_of_problem(end.statement) and not (end.stops or reply.difference):
+    if (
+        reply.traced.reason is Reason.REMOTE
+        and is_of_problem(end.statement)
+        and not (end.stops or reply.difference)
+    ):
         return end.in_reply()  # another zone decides
     if not reply.difference and (route := diverting_route(reply.traced, reply.model, sender)):
         return replace(lost_reply(reply, route.title), next_steps=(NextStep(route.key, route.next_step),))

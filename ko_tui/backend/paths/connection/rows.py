@@ -12,7 +12,7 @@ from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.explain.model import ExplainedStage, PathStep, Weight, without_idle_tiers
 from ko_tui.ovn.explain.trace.effect import sets_next_hop
 from ko_tui.ovn.explain.trace.rail import Rail, RailRow, make_rail
-from ko_tui.ovn.output.trace_model import MISROUTED
+from ko_tui.ovn.reason import Reason
 lazy from ko_tui.backend.access.recorded import PointCounts
 lazy from ko_tui.backend.paths.connection.model import Connection
 lazy from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
@@ -196,7 +196,7 @@ def _lost_reply(reply: Leg, request: Connection) -> Rail:
         )
     )
     routes = [index for index in rail.path if sets_next_hop(rail.stages[index])]
-    is_misrouted = reply.flows.effect is not Effect.STOPS or reply.traced.reason == MISROUTED
+    is_misrouted = reply.flows.effect is not Effect.STOPS or reply.traced.reason is Reason.MISROUTED
     if not (routes and is_misrouted) or request.plan.source.lsp in reply.traced.outputs:
         return rail
     stages = list(rail.stages)

@@ -30,7 +30,7 @@ from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.trace_model import MISROUTED
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
@@ -72,7 +72,7 @@ def _router_rules(model: Model, leg: Leg) -> list[tuple[str, ObjectRef]]:
     They end at a rule that misroutes the packet. The headline has what that one does.
     """
     rail = make_rail(leg.flows)
-    is_misrouted = leg.diagnosis.causes and leg.traced.reason == MISROUTED
+    is_misrouted = leg.diagnosis.causes and leg.traced.reason is Reason.MISROUTED
     last = rail.stages[rail.deciding_stage()] if is_misrouted else None
     rules = []
     for step in leg.flows.stages:

@@ -21,7 +21,7 @@ from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.trace_model import MISROUTED
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import N_, join, tr
 
 NO_REQUEST = TraceRequest(EVERY_SOURCE, "")
@@ -197,5 +197,7 @@ def _describe(result: Connection, verdict: Finding) -> str:
     if result.outcome is Outcome.BLOCKED:
         return join(" ", (result.headline, cause.title))
     return (
-        cause.title if title in cause.title or verdict.key == MISROUTED else join(" ", (title, cause.title))
+        cause.title
+        if title in cause.title or verdict.key == Reason.MISROUTED
+        else join(" ", (title, cause.title))
     )

@@ -40,8 +40,8 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.sent_packets import OuterHeader
-from ko_tui.ovn.output.trace_model import MISROUTED
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, openflow_name
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.regex import regex
 
@@ -91,7 +91,7 @@ def unconfirmed_by_openflow(cluster: Cluster, lost: Leg) -> Finding | None:
         if error.is_not_saved and may_skip_unsaved(cluster, lost.plan):
             return None
         return unconfirmed_drop(unread_finding(error).title, error.advice)
-    filtering_port = "" if lost.traced.reason == MISROUTED else lost.traced.egress_port
+    filtering_port = "" if lost.traced.reason is Reason.MISROUTED else lost.traced.egress_port
     receivers = {lost.plan.destination.lsp, filtering_port} - {""}
     if last.end != "delivered" or receivers.isdisjoint(port.lsp for port in last.outputs):
         return None

@@ -24,7 +24,7 @@ from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.comparison import TraceComparison, compare
-from ko_tui.ovn.output.trace_model import UNBOUND
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.simulate.rivals import compare_flow, rank
 from ko_tui.texts.i18n import join, tr
 
@@ -96,7 +96,7 @@ def _losing_flow(connection: Connection) -> str | None:
     """Return the UUID of the flow that decides the loss of a request or its reply, or None."""
     path = WholePath(connection)
     last = connection.path.legs[-1]
-    is_dropped = last.flows.effect is Effect.STOPS and last.traced.reason != UNBOUND
+    is_dropped = last.flows.effect is Effect.STOPS and last.traced.reason is not Reason.UNBOUND
     is_lost = connection.works is False and (is_dropped or path.reply)
     return path.stages[path.deciding_stage()].stage.uuid if is_lost and path.stages else None
 

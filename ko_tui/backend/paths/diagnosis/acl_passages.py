@@ -34,6 +34,7 @@ from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.packet import IP_PROTOCOLS, Packet
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.regex import regex
 lazy from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
@@ -76,7 +77,7 @@ def policy_difference(trace: TracedPacket, model: Model) -> Finding | None:
 
 def _passages(trace: TracedPacket, model: Model) -> Iterator[_Passage]:
     """Yield where a packet that arrives has passed ACLs of its sender and receiver, or where an ACL has dropped it."""
-    decided = trace.outcome.decided if trace.outcome and trace.reason == "acl" else None
+    decided = trace.outcome.decided if trace.outcome and trace.reason is Reason.ACL else None
     if trace.flows.effect is not Effect.STOPS or decided is not None:
         yield from _sender_passages(trace, decided)
         if decided is None or decided.name.startswith("ls_out"):

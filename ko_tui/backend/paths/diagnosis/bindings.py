@@ -19,8 +19,9 @@ from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.explain.model import ExplainedTrace, Waypoint
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.outcomes import overall_verdict
-from ko_tui.ovn.output.trace_model import MISROUTED, REMOTE, UNBOUND, UNCONNECTED, Block, Outcome, Trace
+from ko_tui.ovn.output.trace_model import Block, Outcome, Trace
 from ko_tui.ovn.packet import host_of
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import KNOWN
 from ko_tui.texts.catalog import text_for
@@ -46,7 +47,7 @@ def is_on_stopped_node(source: Endpoint, destination: Endpoint, model: Model) ->
 def stop_at_unbound_ports(trace: Trace, inport: str, bindings: PortBindings) -> None:
     """Correct the outcomes of a trace whose sender, gateway port or receiver is on no node."""
     if bindings.is_unbound(inport):
-        trace.outcomes = [Outcome(Verdict.DROPPED, port=inport, reason=UNBOUND)]
+        trace.outcomes = [Outcome(Verdict.DROPPED, port=inport, reason=Reason.UNBOUND)]
     elif gateway_drop := _drop_at_gateway_port(trace, bindings):
         trace.outcomes = [gateway_drop]
     else:
@@ -59,15 +60,15 @@ def stop_at_unbound_ports(trace: Trace, inport: str, bindings: PortBindings) -> 
     trace.verdict = overall_verdict(trace)
 
 
-def _why_undeliverable(trace: Trace, port: str, bindings: PortBindings) -> str:
-    """Return the key of why a port gets no packet; "" if it does."""
+def _why_undeliverable(trace: Trace, port: str, bindings: PortBindings) -> Reason | None:
+    """Return why a port gets no packet; None if it does."""
     if bindings.is_unbound(port):
-        return UNBOUND
+        return Reason.UNBOUND
     # An unbound external port is reached by the localnet port, and a packet never leaves by the port it came from.
     localnet = bindings.localnet_of_external(port)
     blocks = (node for node in trace.walk() if isinstance(node, Block))
     came_from_there = localnet and any((block.inport, block.outport) == (localnet, port) for block in blocks)
-    return "loopback" if came_from_there else ""
+    return Reason.LOOPBACK if came_from_there else None
 
 
 def _drop_at_gateway_port(trace: Trace, bindings: PortBindings) -> Outcome | None:
@@ -77,9 +78,13 @@ def _drop_at_gateway_port(trace: Trace, bindings: PortBindings) -> Outcome | Non
         if port is None:
             continue
         if port.type in ("chassisredirect", "l3gateway") and bindings.is_unbound(name):
-            return Outcome(Verdict.DROPPED, port=name, port_type=port.type, stage=stage, reason=UNBOUND)
+            return Outcome(
+                Verdict.DROPPED, port=name, port_type=port.type, stage=stage, reason=Reason.UNBOUND
+            )
         if _is_unconnected(trace, port, bindings.ports.get(port.peer)):
-            return Outcome(Verdict.DROPPED, port=name, port_type=port.type, stage=stage, reason=UNCONNECTED)
+            return Outcome(
+                Verdict.DROPPED, port=name, port_type=port.type, stage=stage, reason=Reason.UNCONNECTED
+            )
     return None
 
 
@@ -110,7 +115,7 @@ def stop_where_misrouted(
     for outcome, port in exits:
         outcome.verdict = Verdict.DROPPED
         outcome.port = port
-        outcome.reason = MISROUTED
+        outcome.reason = Reason.MISROUTED
     trace.verdict = overall_verdict(trace)
 
 
@@ -123,7 +128,7 @@ def _exits(trace: Trace, bindings: PortBindings) -> list[tuple[Outcome, str]]:
     for outcome in trace.outcomes:
         if outcome.verdict is Verdict.DELIVERED:
             exits.append((outcome, outcome.port))
-        elif outcome.reason == "resolve":
+        elif outcome.reason is Reason.RESOLVE:
             exits.append(
                 (outcome, next((port for _, port, _ in trace.passed if port in bindings.networks), ""))
             )
@@ -155,7 +160,7 @@ def exit_port(trace: TracedPacket, model: Model) -> str:
 
 def _last_ports(trace: TracedPacket) -> list[str]:
     """Return the ports that a packet reaches. A switch's egress pipeline runs on the node of the output port."""
-    if trace.outputs or trace.outcome is None or trace.reason == REMOTE:
+    if trace.outputs or trace.outcome is None or trace.reason is Reason.REMOTE:
         return trace.outputs
     return [trace.egress_port]
 

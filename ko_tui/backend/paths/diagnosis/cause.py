@@ -63,8 +63,9 @@ from ko_tui.ovn.explain.priorities import acl_use, port_group
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage
+from ko_tui.ovn.output.trace_model import Outcome, Stage
 from ko_tui.ovn.packet import host_of
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.row_names import PolicyNames, port_group_of
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
@@ -129,18 +130,18 @@ class _CauseSearch(Struct, frozen=True):
     def find(self) -> Finding | None:
         trace = self.trace
         outcome = self.outcome
-        if outcome.reason == "resolve":
+        if outcome.reason is Reason.RESOLVE:
             return self.route_to(trace.unresolved_hop) if trace.unresolved_hop else None
-        if outcome.reason == MISROUTED or self._is_dropped_at_other_port():
+        if outcome.reason is Reason.MISROUTED or self._is_dropped_at_other_port():
             return self.route_to("")
-        if outcome.reason == "route" and outcome.decided is not None:
+        if outcome.reason is Reason.ROUTE and outcome.decided is not None:
             return self._discard_route(outcome.decided)
-        if outcome.reason == "no_route" and (unused := self._unused_route()):
+        if outcome.reason is Reason.NO_ROUTE and (unused := self._unused_route()):
             return unused
         if (
             outcome.verdict is not Verdict.DROPPED
             or outcome.decided is None
-            or outcome.reason == "acl_default"
+            or outcome.reason is Reason.ACL_DEFAULT
         ):
             return None
         return self._refusing_rule(outcome.decided)
@@ -149,7 +150,7 @@ class _CauseSearch(Struct, frozen=True):
         """Return whether port security drops the packet because a route took it to the wrong port."""
         port = self.trace.egress_port
         return (
-            self.outcome.reason == "port_security"
+            self.outcome.reason is Reason.PORT_SECURITY
             and bool(port)
             and self.trace.destination.lsp not in ("", port)
         )

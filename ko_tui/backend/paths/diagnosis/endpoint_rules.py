@@ -15,6 +15,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedP
 from ko_tui.ovn.addresses import in_networks, networks_overlap
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import Protocol, is_address
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import tr
 lazy from ko_tui.backend.network.subnets.vpcs import OneWayPeering
 
@@ -66,7 +67,7 @@ def _misses_vpc(trace: TracedPacket) -> bool:
         return False
     if not trace.source.vpc or destination.vpc in ("", trace.source.vpc):
         return False
-    is_filtered = trace.reason in ("acl", "policy")
+    is_filtered = trace.reason in (Reason.ACL, Reason.POLICY)
     return not is_filtered and trace.datapaths.isdisjoint((destination.vpc, destination.switch))
 
 
@@ -180,7 +181,7 @@ def no_dhcp(trace: TracedPacket, model: Model) -> Finding | None:
     packet = trace.packet
     if (packet.src_port, packet.dst_port) not in _DHCP_PORTS or not trace.is_direct_request:
         return None
-    if trace.destination.lsp or trace.flows.is_answered or trace.reason == "acl":
+    if trace.destination.lsp or trace.flows.is_answered or trace.reason is Reason.ACL:
         return None
     source = trace.source
     return verdict_finding(

@@ -20,6 +20,7 @@ from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.packet import IP_PROTOCOLS
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import tr
 lazy from ko_tui.backend.network.nodes.kernel import NodeKernel, physical_networks
@@ -43,7 +44,7 @@ def needs_other_nic(trace: TracedPacket, model: Model) -> Finding | None:
     nic = next(nics, None)
     if nic is None or not trace.is_direct_request or in_networks(address, nic.cidr):
         return None
-    is_unrouted = trace.goes_to_nodes or trace.reason in ("resolve", "no_route")
+    is_unrouted = trace.goes_to_nodes or trace.reason in (Reason.RESOLVE, Reason.NO_ROUTE)
     if not is_unrouted or bindings.routed(source.lsp, address) or trace.destination.vpc not in ("", nic.vpc):
         return None
     title = tr(

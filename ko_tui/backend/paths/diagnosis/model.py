@@ -11,7 +11,7 @@ from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.ovn.effects import ARRIVING, PASSING, Effect, Part
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.trace_model import MISROUTED
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import Phrase, tr
 
 SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Service
@@ -60,7 +60,9 @@ class Diagnosis(Struct, frozen=True):
     @property
     def headline(self) -> str:
         """What happens to the packet and why, in one sentence. For a misrouted one, that is the route."""
-        return (self.causes[0] if self.causes and self.deciding.key == MISROUTED else self.deciding).title
+        return (
+            self.causes[0] if self.causes and self.deciding.key == Reason.MISROUTED else self.deciding
+        ).title
 
     @property
     def arrives(self) -> bool:

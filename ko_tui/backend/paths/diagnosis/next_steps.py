@@ -17,6 +17,7 @@ from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import acl_use, port_group
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import join
@@ -110,20 +111,20 @@ def _after_drop(
     endpoint = destination if outcome.pipeline == "egress" else trace.source
     datapath = outcome.datapath
     match outcome.reason:
-        case "unbound":
+        case Reason.UNBOUND:
             yield next_step("unbound_port", port=outcome.port)
-        case "port_security" if endpoint.ips:
+        case Reason.PORT_SECURITY if endpoint.ips:
             yield from _for_port_security(trace, outcome, endpoint)
-        case "acl" | "acl_default" | "reject":
+        case Reason.ACL | Reason.ACL_DEFAULT | Reason.REJECT:
             yield _for_acl(endpoint, outcome, names, model)
             yield next_step("why_not")
-        case "no_route" | "route":
+        case Reason.NO_ROUTE | Reason.ROUTE:
             yield next_step("route", target=trace.packet.ip_dst, router=datapath)
-        case "policy":
+        case Reason.POLICY:
             yield next_step("policy", router=datapath)
-        case "unknown_mac":
+        case Reason.UNKNOWN_MAC:
             yield next_step("unknown_mac", switch=datapath)
-        case "no_backend" if destination.kind == "service":
+        case Reason.NO_BACKEND if destination.kind == "service":
             yield next_step("no_backend", namespace=destination.namespace, service=destination.name)
 
 

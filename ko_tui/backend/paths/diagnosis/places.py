@@ -55,7 +55,7 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.trace.rail import make_rail
-from ko_tui.ovn.output.trace_model import UNBOUND
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import N_, tr
 
 Check = Callable[[TracedPacket, Model], Finding | Sequence[Hop] | None]
@@ -362,7 +362,7 @@ def _drop_after_commit(trace: TracedPacket, model: Model) -> Finding | None:
 def _follows_from_databases(trace: TracedPacket, loss: Finding) -> bool:
     """Return whether a loss needs the nodes to have the current flows. One that was seen on a node does not."""
     if trace.flows.effect is Effect.STOPS:
-        return trace.reason != UNBOUND
+        return trace.reason is not Reason.UNBOUND
     return not (is_of_problem(loss) and loss.facts.get("node"))
 
 

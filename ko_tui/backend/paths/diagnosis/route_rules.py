@@ -32,6 +32,7 @@ from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedP
 from ko_tui.backend.paths.diagnosis.unused_rows import invalid_reroute, unused_policy, unused_route
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.row_names import gateway_group
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import join, tr
@@ -51,7 +52,7 @@ def no_router(trace: TracedPacket, model: Model) -> Finding | None:
     stage = trace.outcome.stage if trace.outcome is not None else None
     if stage is not None and stage.name == "ls_in_l2_unknown":
         endpoint = trace.source
-    elif trace.reason == "resolve":
+    elif trace.reason is Reason.RESOLVE:
         endpoint = trace.destination
     else:
         return None
@@ -158,13 +159,13 @@ def subnet_gateway_problem(trace: TracedPacket, model: Model) -> Finding | None:
 
 def returns_to_router(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a route to a NAT address of its own router, which has the MAC address for that."""
-    return router_problem(trace, model) if trace.reason == "loopback" else None
+    return router_problem(trace, model) if trace.reason is Reason.LOOPBACK else None
 
 
 def router_problem(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem of the route or policy that sends the packet to its own router, or of one that it misses."""
     router = _looping_router(trace, model)
-    if trace.reason == "loopback" and trace.last_route:
+    if trace.reason is Reason.LOOPBACK and trace.last_route:
         router = trace.last_route.datapath
     if not router:
         return None
@@ -209,7 +210,7 @@ def diverted_request(trace: TracedPacket, model: Model) -> Finding | None:
 
 def diverting_route(trace: TracedPacket, model: Model, end: Endpoint) -> Finding | None:
     """Return the route or policy whose next hop is a node or another pod than ``end``, which the packet is for."""
-    port = next(iter(trace.outputs), trace.egress_port if trace.reason == "port_security" else "")
+    port = next(iter(trace.outputs), trace.egress_port if trace.reason is Reason.PORT_SECURITY else "")
     if end.lsp in ("", port) or trace.last_address() not in end.ips:
         return None
     if trace.goes_to_nodes:
@@ -226,7 +227,7 @@ def invalid_policy(trace: TracedPacket, model: Model) -> Finding | None:
 
 
 def _looping_router(trace: TracedPacket, model: Model) -> str:
-    if trace.reason != "resolve" or not trace.is_ordinary_request or may_leave_by_other_nic(trace):
+    if trace.reason is not Reason.RESOLVE or not trace.is_ordinary_request or may_leave_by_other_nic(trace):
         return ""
     return router_with_own_next_hop(trace, model)
 

@@ -34,6 +34,7 @@ from ko_tui.ovn.addresses import canonical_text, in_networks, split_list
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, host_of, split_port
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import tr
 
 STATELESS_ACTION = (
@@ -64,7 +65,7 @@ def stale_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
 def failed_health_check(trace: TracedPacket, model: Model) -> Finding | None:
     """Report that OVN's health check has taken out all endpoints of a Service, or has not let a new one in yet."""
     service = trace.destination
-    if service.kind != "service" or trace.reason != "no_backend":
+    if service.kind != "service" or trace.reason is not Reason.NO_BACKEND:
         return None
     item = model.object(Service, service.title)
     problems = check_monitors(model, ObjectSubject.of(item), item) if item else ()
@@ -234,7 +235,7 @@ def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:
                 switch=trace.source.switch,
             ),
         )
-    has_no_route = trace.reason == "resolve" and router_with_own_next_hop(trace, model)
+    has_no_route = trace.reason is Reason.RESOLVE and router_with_own_next_hop(trace, model)
     is_lost = trace.goes_to_physical_network or trace.flows.effect is Effect.STOPS or has_no_route
     if is_lost or (trace.goes_to_nodes and _is_rule_vip(trace, model)):
         return _not_balanced(Effect.STOPS, trace)

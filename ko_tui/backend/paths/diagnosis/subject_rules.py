@@ -35,7 +35,7 @@ from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
 from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.effects import Effect
-from ko_tui.ovn.output.trace_model import UNBOUND
+from ko_tui.ovn.reason import BY_ACLS, Reason
 from ko_tui.ovn.verdict import Verdict
 
 _WORST_FIRST = (Effect.STOPS, Effect.STOPS_SOME)
@@ -60,7 +60,7 @@ def problems_beyond_flows(trace: TracedPacket, model: Model) -> Finding | None:
 
 def changed_sender(trace: TracedPacket, model: Model) -> Finding | None:
     """Return the change inside the sending pod that makes the security of its port drop the packet."""
-    if trace.reason != "port_security" or trace.egress_port:
+    if trace.reason is not Reason.PORT_SECURITY or trace.egress_port:
         return None
     changes = (
         each for each in check_path(trace, model).problems if isinstance(each, AddressRemoved | MacChanged)
@@ -162,7 +162,7 @@ def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding |
 def _ports(trace: TracedPacket, model: Model) -> Iterator[Port]:
     """Yield the ports of both ends, those that the packet reaches or ends at, and others with one of its addresses."""
     receiver = trace.destination
-    if receiver.kind == "service" or trace.reason in ("receiver_disabled", "resolve"):
+    if receiver.kind == "service" or trace.reason in (Reason.RECEIVER_DISABLED, Reason.RESOLVE):
         receiver = known_receiver(model, receiver, trace.unresolved_hop or trace.last_address())
     nics = {end.lsp: with_own_addresses(model, end) for end in (trace.source, receiver) if needs_port(end)}
     names = [
@@ -208,12 +208,12 @@ def _migrating_receivers(trace: TracedPacket, model: Model) -> Sequence[str]:
 
 
 def _unbound_port(trace: TracedPacket) -> str:
-    return trace.outcome.port if trace.outcome is not None and trace.reason == UNBOUND else ""
+    return trace.outcome.port if trace.outcome is not None and trace.reason is Reason.UNBOUND else ""
 
 
 def _router_port(trace: TracedPacket) -> str:
     """Return the port at which no flow accepts the packet, as at a disabled router port; otherwise ""."""
-    stage = trace.last_stage if trace.reason in ("implicit", "other_mac") else None
+    stage = trace.last_stage if trace.reason in (Reason.IMPLICIT, Reason.OTHER_MAC) else None
     if stage is None or stage.block is None:
         return ""
     return stage.block.outport if stage.block.pipeline == "egress" else stage.block.inport
@@ -236,7 +236,7 @@ def packet_path(trace: TracedPacket, model: Model) -> PacketPath:
         addresses={address for _, address in _addresses(trace)},
         exit=(next(reversed(nodes), ""), network) if network else None,
         unbound_port=_unbound_port(trace),
-        is_filtered=trace.reason in ("acl", "acl_default", "reject"),
+        is_filtered=trace.reason in BY_ACLS,
     )
 
 

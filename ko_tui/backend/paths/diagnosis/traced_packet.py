@@ -18,6 +18,7 @@ from ko_tui.ovn.explain.priorities import policy_purpose
 from ko_tui.ovn.explain.trace.verdict import egress_port, main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import Outcome, Stage
 from ko_tui.ovn.packet import Packet, Protocol
+from ko_tui.ovn.reason import Reason
 from ko_tui.util.regex import regex
 
 WORKLOAD_KINDS = ("pod", "vm", "attachment")
@@ -63,9 +64,9 @@ class TracedPacket(Struct, frozen=True, dict=True):
         return main_outcome(self.flows.trace)
 
     @cached_property
-    def reason(self) -> str:
-        """The key of why the flows ended as they did, such as ``acl``; "" without an outcome."""
-        return self.outcome.reason if self.outcome is not None else ""
+    def reason(self) -> Reason:
+        """Why the flows ended as they did."""
+        return self.outcome.reason if self.outcome is not None else Reason.NONE
 
     @cached_property
     def outputs(self) -> list[str]:
@@ -94,7 +95,7 @@ class TracedPacket(Struct, frozen=True, dict=True):
     @cached_property
     def unresolved_hop(self) -> str:
         """The next hop whose MAC address a router has to request; "" if the packet did not end there."""
-        if self.outcome is None or self.reason != "resolve":
+        if self.outcome is None or self.reason is not Reason.RESOLVE:
             return ""
         return next_hop(self.outcome, self.flows.stages)
 

@@ -19,11 +19,12 @@ from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Protocol, solicited_mac
+from ko_tui.ovn.reason import BY_ACLS, Reason
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 _ONLY_IP = regex(r"(?:^|[ (])(?:ip[46]?|tcp|udp|sctp|icmp[46]?)\b")
-_FILTERED = ("acl", "acl_default", "reject", "port_security")
+_FILTERED = (*BY_ACLS, Reason.PORT_SECURITY)
 
 
 class Resolution(NamedTuple):

@@ -15,6 +15,7 @@ from ko_tui.ovn.effects import STOPPING, Effect
 from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.output.trace_model import Trace, states_for_answer
 from ko_tui.ovn.packet import Protocol, host_of, split_port, with_port
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -67,7 +68,7 @@ def trace_deciding_packet(result: Leg, trace: TraceLeg) -> Leg:
     result = _later_echo_request(result, trace)
     if learned := _learned_endpoint(result):
         return _to_learned_endpoint(result, learned, trace)
-    if result.traced.reason == "affinity":
+    if result.traced.reason is Reason.AFFINITY:
         return _retransmission(result, trace)
     return _second_packet_if_lost(result, trace)
 
@@ -90,7 +91,7 @@ def _learned_endpoint(result: Leg) -> str:
     """Return the endpoint that session affinity has already selected for the sender, or ""."""
     plan = result.plan
     actions = result.flows.trace.actions
-    is_sticky = result.traced.reason == "affinity" or any("commit_lb_aff(" in each for each in actions)
+    is_sticky = result.traced.reason is Reason.AFFINITY or any("commit_lb_aff(" in each for each in actions)
     if not is_sticky or plan.request.backend or plan.lb_dst or plan.request.ct:
         return ""
     return read_or("", learned_endpoint, result.model, plan.source.node, plan.packet, result.flows.version)

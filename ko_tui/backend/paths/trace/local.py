@@ -36,7 +36,8 @@ from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.verdict import headline, main_outcome
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.trace_model import UNBOUND, Trace
+from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import CompiledFlow
@@ -182,7 +183,9 @@ def explain_flows(plan: TracePlan, trace: Trace, model: Model, *, backend: str) 
 def _object_names(plan: TracePlan, trace: Trace, model: Model) -> ObjectNames:
     """Return the names for a trace. An unbound port that is named like that of a pod may belong to a Vip."""
     names = known_names(model.cluster, plan.source, plan.destination)
-    unbound = (end.port for end in trace.outcomes if end.reason == UNBOUND and end.port not in names.ports)
+    unbound = (
+        end.port for end in trace.outcomes if end.reason is Reason.UNBOUND and end.port not in names.ports
+    )
     vips = {port: ObjectRef("Vip", vip) for port in unbound if (vip := read_or("", vip_of_port, model, port))}
     return replace(names, ports={**names.ports, **vips}) if vips else names
 

@@ -30,6 +30,7 @@ from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.verdict import main_outcome, packet_at
 from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Packet, Protocol, split_port
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
 from ko_tui.ovn.simulate.simulator import Simulation
@@ -232,11 +233,11 @@ class Leg(Struct, frozen=True, dict=True):
 def _with_hairpin(plan: TracePlan, flows: ExplainedTrace) -> ExplainedTrace:
     """Correct flows that end where session affinity has selected the sender itself. A node delivers that packet."""
     outcome = main_outcome(flows.trace)
-    fields = packet_at(outcome, flows.stages) if outcome and outcome.reason == "affinity" else {}
+    fields = packet_at(outcome, flows.stages) if outcome and outcome.reason is Reason.AFFINITY else {}
     if outcome is None or fields.get(f"ip{plan.packet.family}.dst") not in plan.source.ips:
         return flows
     outcome.verdict = Verdict.DELIVERED
-    outcome.reason = "output"
+    outcome.reason = Reason.OUTPUT
     outcome.port = plan.packet.inport
     flows.trace.verdict = overall_verdict(flows.trace)
     return explain_trace(flows.trace, backend=plan.lb_dst, states=plan.packet.ct)

@@ -24,6 +24,7 @@ from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import main_outcome
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
 from ko_tui.texts.i18n import tr
 
@@ -54,7 +55,7 @@ def past_physical_next_hop(leg: Leg, simulate: Callable[[TracePlan], Leg]) -> Le
 
 
 def _waits(leg: Leg) -> bool:
-    is_open = leg.traced.reason == "resolve" and not (leg.end.passes or leg.end.stops)
+    is_open = leg.traced.reason is Reason.RESOLVE and not (leg.end.passes or leg.end.stops)
     return is_open and southbound_is_cached(leg.model.cluster)
 
 
@@ -72,7 +73,7 @@ def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) ->
         return result
     resumed = _trace_with_reply(cluster, result, cancel)
     outcome = main_outcome(resumed.trace) if resumed is not None else None
-    if resumed is None or outcome is None or outcome.reason not in ("acl", "reject"):
+    if resumed is None or outcome is None or outcome.reason not in (Reason.ACL, Reason.REJECT):
         return result
     rest = _stages_after_wait(waiting, resumed)
     if not rest:

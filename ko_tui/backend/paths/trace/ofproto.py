@@ -41,9 +41,9 @@ from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.daemon_errors import STUCK, tool_timed_out
 from ko_tui.ovn.output.ofproto_trace import OfTrace, parse
 from ko_tui.ovn.output.sent_packets import SentPacket, sent_packets
-from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED
 from ko_tui.ovn.ovs_flow import connection_fields
 from ko_tui.ovn.packet import Packet, with_port
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.ovn.versions import nearest
 from ko_tui.texts.i18n import N_, tr
@@ -344,11 +344,11 @@ def _compare(trace: DatapathTrace, result: Leg) -> DatapathTrace:
     tied = {note.facts["stage"] for note in result.observed.notes if note.key == TIE}
     reasons = {outcome.reason for outcome in logical.outcomes}
     # A misrouted packet is lost, but the switch does send it out: to the node's port.
-    verdict = Verdict.DELIVERED if MISROUTED in reasons or logical.arrives else logical.verdict
+    verdict = Verdict.DELIVERED if Reason.MISROUTED in reasons or logical.arrives else logical.verdict
     return compare_with_logical(
         trace,
         logical.stages,
         verdict,
-        unbound=not reasons.isdisjoint((UNBOUND, UNCONNECTED)),
+        unbound=not reasons.isdisjoint((Reason.UNBOUND, Reason.UNCONNECTED)),
         tied_stages=tied,
     )

@@ -11,6 +11,7 @@ from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.explain.rules import holds_acls
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
@@ -22,7 +23,7 @@ _ERROR_REPLIES = ("icmp4", "icmp4_error", "icmp6_error", "tcp_reset", "sctp_abor
 _OWN_TABLES = {
     "phy_to_log": "unknown_port",
     "local_output": "no_local_port",
-    "check_loopback": "loopback",
+    "check_loopback": Reason.LOOPBACK,
     "log_to_phy": "no_interface",
 }
 # The fields of the packet that the text of a reason names, by OpenFlow's and by OVN's name.
@@ -53,7 +54,7 @@ def drop_reason(lookups: Sequence[LookupRow], flow: str) -> TraceReason | None:
     if not last.stage:
         return None
     key = reason_of(last.stage, _logical_match(last))
-    return None if key in ("implicit", "explicit") else _reason(key, lookups, flow)
+    return None if key in (Reason.IMPLICIT, Reason.EXPLICIT) else _reason(key, lookups, flow)
 
 
 def controller_reason(lookups: Sequence[LookupRow], flow: str) -> TraceReason | None:
@@ -69,18 +70,20 @@ def controller_reason(lookups: Sequence[LookupRow], flow: str) -> TraceReason | 
 def _action_reason(action: str, lookups: Sequence[LookupRow], flow: str) -> TraceReason | None:
     last = lookups[-1]
     if action in ("arp", "nd_ns"):
-        return TraceReason("resolve", section_text("outcomes", "resolve") or "", last, is_loss=False)
+        return TraceReason(
+            Reason.RESOLVE, section_text("outcomes", Reason.RESOLVE) or "", last, is_loss=False
+        )
     match = _logical_match(last)
     if action == "icmp4" and "ip.ttl" in match:
         ttl = match_fields(last.match).get("nw_ttl", "0")
         return TraceReason(
-            "ttl", tr("the TTL is {ttl}, so the router replies with ICMP time exceeded", ttl=ttl), last
+            Reason.TTL, tr("the TTL is {ttl}, so the router replies with ICMP time exceeded", ttl=ttl), last
         )
     if action in _ERROR_REPLIES:
         key = reason_of(last.stage, match, f"{action} {{")
-        return _reason(key, lookups, flow) if key not in ("implicit", "explicit") else None
+        return _reason(key, lookups, flow) if key not in (Reason.IMPLICIT, Reason.EXPLICIT) else None
     meaning = meaning_of("actions", action)
-    return TraceReason("controller", meaning.title, last, is_loss=False) if meaning else None
+    return TraceReason(Reason.CONTROLLER, meaning.title, last, is_loss=False) if meaning else None
 
 
 def _logical_match(lookup: LookupRow) -> str:
@@ -113,18 +116,18 @@ def _packet(lookups: Sequence[LookupRow], flow: str) -> dict[str, str]:
 
 def _with_values(key: str, lookups: Sequence[LookupRow], packet: Mapping[str, str]) -> str:
     """Return a reason with the addresses or the ACL that it is about; "" if it has none, or they are unknown."""
-    if key in ("acl", "reject"):
+    if key in (Reason.ACL, Reason.REJECT):
         return _describe_acl(key, lookups)
     if key == "unknown_port":
         return tr("no logical port is bound to the input interface or its VLAN")
-    side = "src" if key == "port_security" and "_in_" in lookups[-1].stage else "dst"
+    side = "src" if key == Reason.PORT_SECURITY and "_in_" in lookups[-1].stage else "dst"
     mac = packet.get(f"eth.{side}")
     ip = packet.get(f"ip4.{side}") or packet.get(f"ip6.{side}")
-    if key == "unknown_mac" and mac:
+    if key == Reason.UNKNOWN_MAC and mac:
         return tr("no port has the destination MAC {mac}", mac=mac)
-    if key == "no_route" and ip:
+    if key == Reason.NO_ROUTE and ip:
         return tr("the router has no route to {ip}", ip=ip)
-    if key == "port_security" and mac and ip:
+    if key == Reason.PORT_SECURITY and mac and ip:
         return text_for(
             "reason.port_security_in" if side == "src" else "reason.port_security_out", ip=ip, mac=mac
         )
@@ -140,7 +143,7 @@ def _describe_acl(key: str, lookups: Sequence[LookupRow]) -> str:
         return tr("the connection is invalid, or was blocked earlier")
     return tr(
         "an ACL of priority {priority} in table {table} rejects it"
-        if key == "reject"
+        if key == Reason.REJECT
         else "an ACL of priority {priority} in table {table} blocks it",
         priority=acl.priority - ACL_OFFSET,
         table=acl.table,

@@ -21,8 +21,9 @@ from ko_tui.ovn.explain.trace.symbolic_packet import NO_MAC, UNKNOWN, RunningPac
 from ko_tui.ovn.explain.trace.trail import ROUTING_STAGES
 from ko_tui.ovn.explain.trace.verdict import NEXT_HOP, known_value
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.trace_model import MISROUTED, Outcome
+from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.packet import split_port, with_port
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
@@ -94,18 +95,18 @@ def _rewrite(key: str, weight: Weight, /, **facts: object) -> StageEffect:
 
 def _outcome(visit: _Visit) -> StageEffect | None:
     outcome = visit.outcome
-    if outcome is None or (outcome.reason == "loopback" and visit.following is not None):
+    if outcome is None or (outcome.reason is Reason.LOOPBACK and visit.following is not None):
         return None  # a flood skips the input port and continues
     if outcome.verdict in (Verdict.DELIVERED, Verdict.REPLIED):
         return _effect("delivered", Weight.DETAIL, port=port_label(outcome.port, visit.names))
-    if outcome.reason == "resolve":
+    if outcome.reason is Reason.RESOLVE:
         hop = known_value(visit.explained.packet, NEXT_HOP) or UNKNOWN
         key = "waits_for_nd" if ":" in hop else "waits_for_arp"
         return StageEffect(key, text_for(f"effect.{key}", hop=hop), Weight.MAJOR, "doubt")
     reason = reason_text(outcome, [visit.explained], visit.names)
     if outcome.decided not in (None, visit.explained.stage):  # the stage that decided names the rule
         reason = text_for("effect.verdict_drop")
-    elif outcome.reason == MISROUTED:  # a row has room for one name of the port
+    elif outcome.reason is Reason.MISROUTED:  # a row has room for one name of the port
         reason = text_for("reason.misrouted", port=port_label(outcome.port, visit.names))
     if outcome.verdict is not Verdict.DROPPED:
         return StageEffect(outcome.reason, reason, Weight.MAJOR, "doubt")

@@ -12,16 +12,9 @@ from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import known_value
 from ko_tui.ovn.explain.wording import join_list
-from ko_tui.ovn.output.trace_model import (
-    GATEWAY_SNAT,
-    IMPOSSIBLE_STATE,
-    REMOTE,
-    UNFINISHED,
-    Stage,
-    Trace,
-    states_for_answer,
-)
+from ko_tui.ovn.output.trace_model import Stage, Trace, states_for_answer
 from ko_tui.ovn.ovs_flow import read_flow
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
@@ -128,7 +121,7 @@ def _dropped_reply(trace: Trace) -> Iterator[str]:
 def _other_zone(trace: Trace, stages: Sequence[ExplainedStage]) -> Iterator[str]:
     """Yield how to trace a packet behind a transit switch, whose ports have the same names in every zone."""
     for outcome in trace.outcomes:
-        if outcome.reason == REMOTE:
+        if outcome.reason is Reason.REMOTE:
             last = next((stage for stage in stages if stage.stage is outcome.stage), None)
             yield text_for("note.remote", packet=_microflow_after(last))
 
@@ -146,10 +139,10 @@ def _microflow_after(stage: ExplainedStage | None) -> str:
 
 def _open_ends(trace: Trace) -> Iterator[str]:
     reasons = {outcome.reason for outcome in trace.outcomes}
-    for reason in (GATEWAY_SNAT, IMPOSSIBLE_STATE):
+    for reason in (Reason.GATEWAY_SNAT, Reason.IMPOSSIBLE_STATE):
         if reason in reasons:
             yield text_for(f"note.{reason}")
-    if UNFINISHED in reasons and trace.verdict is not Verdict.UNKNOWN:
+    if Reason.UNFINISHED in reasons and trace.verdict is not Verdict.UNKNOWN:
         yield text_for("note.partial")
 
 

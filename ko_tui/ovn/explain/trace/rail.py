@@ -15,9 +15,10 @@ from ko_tui.ovn.explain.rules import is_from_acl
 from ko_tui.ovn.explain.trace.effect import sets_next_hop
 from ko_tui.ovn.explain.trace.trail import ROUTING_STAGES
 from ko_tui.ovn.explain.trace.verdict import main_outcome
-from ko_tui.ovn.output.trace_model import MISROUTED, Outcome
+from ko_tui.ovn.output.trace_model import Outcome
+from ko_tui.ovn.reason import Reason
 
-_ROUTE_FAULTS = ("resolve", MISROUTED)
+_ROUTE_FAULTS = (Reason.RESOLVE, Reason.MISROUTED)
 _ROUTINE = ("no_rule", "tracked.")  # effects that every switch on the path has
 
 

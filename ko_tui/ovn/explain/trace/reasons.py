@@ -10,7 +10,8 @@ from ko_tui.ovn.explain.other_platforms import SECURITY_GROUP_DROP
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, acl_use, admin_tier, group_rule_priority, port_group
 from ko_tui.ovn.explain.trace.verdict import NEXT_HOP, known_value, packet_at
 from ko_tui.ovn.object_ref import ObjectRef
-from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Outcome, Stage
+from ko_tui.ovn.output.trace_model import Outcome, Stage
+from ko_tui.ovn.reason import NOT_IN_TEXT, Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
@@ -35,7 +36,7 @@ _PLACEHOLDERS: Mapping[str, Mapping[str, tuple[str, ...]]] = {
 }
 
 
-def drop_text(flow: Stage, datapath: str, pipeline: str, reason: str) -> str:
+def drop_text(flow: Stage, datapath: str, pipeline: str, reason: Reason) -> str:
     """Return :func:`reason_text` for a dropping flow outside of any trace."""
     return reason_text(
         Outcome(Verdict.DROPPED, datapath, pipeline, reason=reason, decided=flow), (), ObjectNames()
@@ -46,13 +47,13 @@ def reason_text(outcome: Outcome, stages: Sequence[ExplainedStage], names: Objec
     """Return the reason of an outcome as part of a sentence, as specific as the trace allows."""
     if outcome.reason in NOT_IN_TEXT:
         return text_for(f"reason.{outcome.reason}", port=verdict_port_label(outcome.port, names))
-    if outcome.reason == "acl" and outcome.decided is not None:
+    if outcome.reason is Reason.ACL and outcome.decided is not None:
         specific = _describe_acl(outcome.decided, outcome.datapath, names)
-    elif outcome.reason == "acl_default" and outcome.stage is not None:
+    elif outcome.reason is Reason.ACL_DEFAULT and outcome.stage is not None:
         specific = _describe_default_drop(outcome.stage.name)
     else:
         specific = _describe_with_addresses(outcome, packet_at(outcome, stages))
-    return specific or section_text("outcomes", outcome.reason) or outcome.reason
+    return specific or section_text("outcomes", outcome.reason) or outcome.reason.value
 
 
 def _describe_default_drop(stage: str) -> str:
@@ -75,13 +76,13 @@ def _describe_with_addresses(outcome: Outcome, packet: Mapping[str, str]) -> str
 def _refine(outcome: Outcome, packet: Mapping[str, str]) -> str:
     """Return the case of the outcome's reason that applies to this packet."""
     match outcome.reason:
-        case "port_security":
+        case Reason.PORT_SECURITY:
             return "port_security_out" if outcome.pipeline == "egress" else "port_security_in"
-        case "loopback" if _is_to_itself(packet):
+        case Reason.LOOPBACK if _is_to_itself(packet):
             return "loopback_ip"
-        case "neighbour":
+        case Reason.NEIGHBOUR:
             return {"1": "arp_request", "2": "arp_reply"}.get(packet.get("arp.op", ""), outcome.reason)
-        case "invalid_address":
+        case Reason.INVALID_ADDRESS:
             return (
                 "invalid_destination"
                 if packet.get("ip4.dst", "").startswith(("0.", "127."))

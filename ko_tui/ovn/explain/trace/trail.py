@@ -5,7 +5,8 @@ from msgspec import Struct, field
 from ko_tui.ovn.explain.model import Waypoint
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.trace.verdict import NEXT_HOP
-from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Block, Outcome, Stage
+from ko_tui.ovn.output.trace_model import Block, Outcome, Stage
+from ko_tui.ovn.reason import NOT_IN_TEXT
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, tr
 

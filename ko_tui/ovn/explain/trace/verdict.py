@@ -9,18 +9,8 @@ from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import purpose_of
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.wording import join_list
-from ko_tui.ovn.output.trace_model import (
-    GATEWAY_SNAT,
-    IMPOSSIBLE_STATE,
-    NO_PORT,
-    NOT_IN_TEXT,
-    REMOTE,
-    UNFINISHED,
-    Block,
-    Outcome,
-    Stage,
-    Trace,
-)
+from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace
+from ko_tui.ovn.reason import NOT_IN_TEXT, Reason
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import N_, tr
@@ -29,8 +19,8 @@ NEXT_HOP = ("reg0", "xxreg0")
 """The registers in which a router keeps the next hop, for IPv4 and IPv6."""
 MAX_NAMED_PORTS = 5  # of a flooded packet; the others are counted
 _DROPPED_BY = {
-    "acl": N_("Dropped on {datapath} in {stage} by an ACL."),
-    "policy": N_("Dropped on {datapath} in {stage} by a router policy."),
+    Reason.ACL: N_("Dropped on {datapath} in {stage} by an ACL."),
+    Reason.POLICY: N_("Dropped on {datapath} in {stage} by a router policy."),
 }
 
 
@@ -141,9 +131,9 @@ def _dropped_headline(outcome: Outcome, decided: Stage | None, port: str, reason
     stage = decided.name or tr("table {table}", table=decided.table)  # a table without flows has no name
     if not datapath:
         return tr("Dropped in {stage}: {reason}.", stage=stage, reason=reason)
-    if outcome.reason == "reject":
+    if outcome.reason is Reason.REJECT:
         return tr("Rejected by an ACL on {datapath} in {stage}.", datapath=datapath, stage=stage)
-    if outcome.reason == "only_ping":
+    if outcome.reason is Reason.ONLY_PING:
         return tr(
             "Rejected on {datapath} in {stage}: {reason}.", datapath=datapath, stage=stage, reason=reason
         )
@@ -154,21 +144,21 @@ def _dropped_headline(outcome: Outcome, decided: Stage | None, port: str, reason
 
 def _open_headline(outcome: Outcome) -> str:
     """Return why a trace has no verdict; "" if the outcome has no known reason."""
-    if outcome.reason == REMOTE:
+    if outcome.reason is Reason.REMOTE:
         return _remote_headline(outcome)
-    if outcome.reason == IMPOSSIBLE_STATE:
+    if outcome.reason is Reason.IMPOSSIBLE_STATE:
         return tr("No verdict: the trace has an impossible connection state, both new and established.")
-    if outcome.reason == GATEWAY_SNAT:
+    if outcome.reason is Reason.GATEWAY_SNAT:
         return tr(
             "No verdict: ovn-trace stops at the source NAT of router {datapath}, and the packet continues.",
             datapath=outcome.datapath,
         )
-    if outcome.reason == NO_PORT:
+    if outcome.reason is Reason.NO_PORT:
         return tr(
             "No verdict: the datapath does not have the packet's port. Run ovn-trace without the "
             "datapath's name."
         )
-    if outcome.reason != UNFINISHED:
+    if outcome.reason is not Reason.UNFINISHED:
         return ""
     if outcome.stage is None:
         return text_for("note.partial")
