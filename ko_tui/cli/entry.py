@@ -18,7 +18,6 @@ from ko_tui.command_list import QUERIES
 from ko_tui.errors import KoError, UsageError
 from ko_tui.syntax.global_options import default_args, find_command, peek_option
 from ko_tui.syntax.plugin_aliases import expand_alias, group_help
-from ko_tui.syntax.removed import refuse_removed
 from ko_tui.texts.i18n import pick_language, set_cluster_flags, set_language, tr
 from ko_tui.util.concealed import conceal
 lazy from ko_tui.app import run
@@ -61,7 +60,6 @@ def _dispatch(args: list[str]) -> int:
     if args[:1] == ["__complete"] or "_ARGCOMPLETE" in os.environ:
         return _complete(args)
     args = conceal(args)
-    refuse_removed(args)
     if aliases := group_help(args):
         print(
             tr("Each alias runs the command next to it. For details, add --help."),

@@ -138,8 +138,8 @@ class QueryParser(GroupedParser):
             return tr("For a live view, run ko-tui without a command, or use ko-tui status --watch.")
         if unknown[1] in ("-l", "--selector"):
             return tr("Name one pod or workload. To check pods by label: ko-tui pods -l SELECTOR")
-        if advice := self.query_type.removed_options.get(unknown[1]):
-            return tr(advice)
+        if (name := unknown[1].removeprefix("--")) in self.query_type.settings:
+            return tr("Write it as {name}=VALUE.", name=name)
         return did_you_mean(most_similar(unknown[1], self.flags, cutoff=0.8))
 
     def _describe_missing(self, message: str) -> list[str]:

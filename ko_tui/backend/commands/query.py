@@ -333,8 +333,8 @@ class Query[R: Result](Struct, frozen=True, kw_only=True):
     """The exit status of every error, in place of the error's own."""
     external_tool: ClassVar[str] = ""
     """The tool whose options the command imitates. An unknown option is then reported as refused."""
-    removed_options: ClassVar[Mapping[str, str]] = {}
-    """For each option that an earlier release had, what to do instead."""
+    settings: ClassVar[Sequence[str]] = ()
+    """The names that it takes as ``NAME=VALUE``, and that users may mistake for options."""
     conflicts: ClassVar[Mapping[str, Sequence[str]]] = {}
     """For an option or mode, those that it would ignore. ``_given_words`` defines their names."""
     requires: ClassVar[Mapping[str, Sequence[str]]] = {}

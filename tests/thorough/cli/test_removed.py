@@ -1,4 +1,4 @@
-"""What ko-tui 0.4 had is refused in one line, and no text, key or tool still offers it."""
+"""What ko-tui 0.4 had gets the usual error, and no text, key or tool still offers it."""
 
 import re
 
@@ -16,38 +16,37 @@ OFFER = re.compile(
     rf"(?<!kubectl )(?:ko-tui(?: --demo)? |(?<!`)`:?|(?<![\w:/}}\]]):)(?:{NAMES})(?![\w.(-])"
     r"|what[-_]if|--at\b|--effects|[` ]:at\b"
 )
-MAY_NAME_THEM = ("syntax/removed.py",)
+
+
+def exit_status(line: str) -> object:
+    try:
+        return main(line.split())
+    except SystemExit as end:
+        return end.code
 
 
 @pytest.mark.parametrize(
-    ("line", "replacement"),
+    ("line", "error"),
     [
-        ("what-if -f policy.yaml", "ko-tui trace"),
-        ("what-if -- nbctl acl-del a", "ko-tui trace"),
-        ("--demo fix a b tcp 80", "ko-tui trace"),
-        ("when a b", "ko-tui changes"),
-        ("-n prod reach api --help", "ko-tui why"),
-        ("help map", "ko-tui why"),
-        ("perf", "kubectl ko perf"),
-        ("perf run --duration 5s", "kubectl ko perf"),
-        ("--at 20m", "ko-tui changes"),
-        ("--at=20m --demo", "ko-tui changes"),
-        ("trace a b --at 20m --json", "ko-tui changes"),
-        ("changes --effects", "ko-tui trace"),
+        ("what-if -- nbctl acl-del a", "unknown command: 'what-if'"),
+        ("--demo fix a b tcp 80", "unknown command: 'fix'"),
+        ("help map", "unknown command: 'map'"),
+        ("--at=20m --demo", "unrecognized arguments: --at"),
+        ("trace a b --at 20m", "unrecognized arguments: --at"),
+        ("trace a b --continue-in other", "unrecognized arguments: --continue-in"),
+        ("changes --effects", "unrecognized arguments: --effects"),
+        ("drops --packets", "unrecognized arguments: --packets"),
     ],
 )
-def test_one_line_names_the_replacement(
-    line: str, replacement: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert main(line.split()) == 2
+def test_it_is_a_usage_error(line: str, error: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert exit_status(line) == 2
     out, err = capsys.readouterr()
-    (printed,) = err.splitlines()
-    assert not out and replacement in printed and len(printed) <= 80
+    assert not out and error in err
 
 
 def test_status_keeps_its_exit_status_for_a_usage_error(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["--demo", "status", "--at", "20m"]) == 3
-    assert "ko-tui changes" in capsys.readouterr().err
+    assert exit_status("--demo status --at 20m") == 3
+    assert "unrecognized arguments: --at" in capsys.readouterr().err
 
 
 def test_nothing_offers_a_removed_command() -> None:
@@ -59,7 +58,6 @@ def test_nothing_offers_a_removed_command() -> None:
     offers = [
         f"{path.relative_to(ROOT)}: {match[0]}"
         for path in (*files, *ROOT.glob("README*.md"))
-        if not str(path).endswith(MAY_NAME_THEM)
         for match in OFFER.finditer(path.read_text())
     ]
     assert offers == []

@@ -63,15 +63,12 @@ def test_only_nb_has_the_options_of_restore() -> None:
     assert main(["--demo", "nb", "status", "--abort"]) == 2
 
 
-@pytest.mark.sample(cases=3)
 @pytest.mark.parametrize(
     ("typed", "advice"),
     [
-        ("trace a b --continue-in other", "each cluster"),
         ("trace a b --all --json", "Example:"),
         ("trace a b --ttl 1", "ttl=VALUE"),
         ("trace a b --port 80", "arguments, not options"),
-        ("drops --packets", "acl-sample"),
         ("--demo reload", "live cluster"),
     ],
 )

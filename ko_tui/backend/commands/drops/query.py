@@ -86,7 +86,6 @@ class Drops(Query[DropsResult], frozen=True):
 
     conflicts: ClassVar = {"--watch": ("--for",), "--node": ("--all-nodes",)}
     requires: ClassVar = {"--interval": ("--watch", "--for")}
-    removed_options: ClassVar = {"--packets": N_("To see packets, use the command tcpdump or acl-sample.")}
 
     @property
     def streams(self) -> bool:

@@ -108,13 +108,7 @@ class TraceOptions(Query[AnyTraceReport], frozen=True):
     }
     requires: ClassVar = {"--datapath": ("--microflow",)}
     external_tool: ClassVar[str] = "ovn-trace"
-    removed_options: ClassVar = {
-        **{
-            f"--{setting.option}": tr("Write it as {name}=VALUE.", name=setting.option)
-            for setting in SETTINGS
-        },
-        "--continue-in": N_("Trace in each cluster. The first trace prints the command for the second."),
-    }
+    settings: ClassVar = tuple(setting.option for setting in SETTINGS)
 
     @property
     def is_offline(self) -> bool:

@@ -24,7 +24,6 @@ from ko_tui.screens.registry import every_command, make_screen
 from ko_tui.syntax.global_options import COMMON_OPTIONS
 from ko_tui.syntax.plugin_aliases import expand_alias
 from ko_tui.syntax.query_parser import CommandLineParser, ParsedCommand
-from ko_tui.syntax.removed import refuse_removed
 from ko_tui.texts.i18n import for_shell, tr
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import KINDS_BY_NAME, Command
@@ -69,7 +68,6 @@ class CommandHost(Protocol):
 
 def run_typed(screen: CommandHost, typed: TypedCommand) -> None:
     """Run a line that was typed on a screen. Raises UsageError for words that its command does not take."""
-    refuse_removed([*typed.before, typed.name, *typed.args.split()])
     line = _without_alias(typed)
     if line:
         screen.run_line(line)
