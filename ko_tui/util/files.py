@@ -1,4 +1,4 @@
-"""Local files: XDG paths, atomic writes, private folders and locks."""
+"""Local files: XDG paths, atomic writes and locks."""
 
 import contextlib
 import fcntl
@@ -66,17 +66,6 @@ def output_path(given: str, name: str | Path) -> Path:
     return path
 
 
-def private_folder(path: Path) -> Path:
-    """Create ``path`` and its missing parents with mode 0700, and return it. Raises OSError.
-
-    ``Path.mkdir(parents=True)`` gives the mode to the last folder only.
-    """
-    if not path.is_dir():
-        private_folder(path.parent)
-        path.mkdir(mode=0o700, exist_ok=True)
-    return path
-
-
 class NewFile:
     """A file that is written beside ``path`` and takes its place with :meth:`finish`; until then the old file stays.
 
@@ -128,7 +117,7 @@ def write_file(path: Path, content: bytes, *, mode: int = 0o666, lasting: bool =
 
 def replace_file(path: Path, content: bytes, *, lasting: bool = False) -> None:
     """Write a private file with mode 0600, and create missing folders. Raises OSError."""
-    private_folder(path.parent)
+    path.parent.mkdir(0o700, parents=True, exist_ok=True, parent_mode=0o700)
     write_file(path, content, mode=0o600, lasting=lasting)
 
 
@@ -139,7 +128,7 @@ def locked(path: Path, *, wait: bool = False) -> Iterator[bool]:
     With ``wait`` it waits for at most LOCK_SECONDS, so that a suspended process cannot block this one.
     The kernel releases the lock when the process ends, however it ends. Raises OSError.
     """
-    private_folder(path.parent)
+    path.parent.mkdir(0o700, parents=True, exist_ok=True, parent_mode=0o700)
     lock = os.open(path.with_suffix(".lock"), os.O_RDWR | os.O_CREAT, 0o600)
     try:
         deadline = time.monotonic() + (LOCK_SECONDS if wait else 0.0)

@@ -30,7 +30,7 @@ from ko_tui.ovn.ovsdb.records import DatabaseFileError
 from ko_tui.ovn.ovsdb.writer import small_records
 from ko_tui.util.concealed import reveal
 from ko_tui.util.decoders import convert
-from ko_tui.util.files import NewFile, private_folder, xdg_path
+from ko_tui.util.files import NewFile, xdg_path
 
 MAX_AGE = 24 * 3600.0  # seconds since a file was written
 MAX_BYTES = 1 << 30  # of all files together
@@ -86,7 +86,8 @@ def save_replica(path: Path, replica: Replica) -> None:
     if room < 0:
         return
     with suppress(OSError):
-        _remove_old_files(private_folder(path.parent), room)
+        path.parent.mkdir(0o700, parents=True, exist_ok=True, parent_mode=0o700)
+        _remove_old_files(path.parent, room)
         if not is_cached(path):  # NewFile would keep its mode, or follow a link
             path.unlink(missing_ok=True)
         with NewFile(path) as new:

@@ -18,7 +18,7 @@ from ko_tui.backend.commands.ko.log.archive import (
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import N_, tr
-from ko_tui.util.files import check_free, output_path, private_folder, writable
+from ko_tui.util.files import check_free, output_path, writable
 
 _LIMITS = N_("limits")
 _MAX_CONCURRENCY = 64
@@ -66,7 +66,7 @@ class Log(Query[LogResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> LogResult:
         if self.output_dir:
             with writable(Path(self.output_dir)):
-                private_folder(Path(self.output_dir))
+                Path(self.output_dir).mkdir(0o700, parents=True, exist_ok=True, parent_mode=0o700)
             check_free(self._path(), force=self.force)
         with frontend.interruptible(tr("stopping")):
             archive = collect_logs(
