@@ -98,25 +98,22 @@ record-release: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m tests.support.lab record-release $(ARGS)
 
-## make lint: style, types, import rules, the limits on complexity, and the translations
+## make lint: style, complexity, types, import rules, and the translations
 lint: $(STAMP)
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
 	@$(BIN)/python -m lint.architecture
-	@$(BIN)/python -m lint.style
-	@$(BIN)/python -m lint.limits
 	@$(BIN)/python -m lint.tests
 	@$(BIN)/python -m lint.one_cache
 	@$(BIN)/python -m lint.missed_reads
 	@$(BIN)/python -m lint.advice
 	@$(BIN)/python -m lint.translations
 
-## make format: format the code, and drop the exceptions to the limits that are no longer needed
+## make format: format the code
 format: $(STAMP)
 	@$(BIN)/ruff check --fix -q . ; $(BIN)/ruff format -q .
-	@$(BIN)/python -m lint.limits --shrink
 
 ## make translations: add new texts to the Chinese catalogue, drop unused ones, and compile it
 translations: $(STAMP)

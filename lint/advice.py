@@ -8,8 +8,8 @@ import re
 import sys
 
 from ko_tui.texts.interruptions import PREFIX
+from lint import PACKAGE
 from lint.messages import extract
-from lint.translations import PACKAGE
 
 _VERB = re.compile(
     r"(?i)(?:^|[.,:;] |\b(?:and|or|then|first|otherwise|to) )"

@@ -11,7 +11,7 @@ from pkgutil import resolve_name
 
 import grimp
 
-from lint.limits import PACKAGE
+from lint import PACKAGE
 
 REAL_TIME = (
     "access/kube/",  # the limits of sockets and processes

@@ -13,7 +13,6 @@ from ko_tui.texts import catalog
 from ko_tui.texts.i18n import ENGLISH, translate
 from ko_tui.texts.interruptions import INTERRUPTIONS
 from ko_tui.util.templates import placeholders
-from lint.measures import read_modules
 
 
 class Message(NamedTuple):
@@ -34,11 +33,12 @@ class Extraction:
 def extract(package: Path) -> Extraction:
     """Return the texts of the modules of a package, and those of its folder ``texts``."""
     extraction = Extraction()
-    for module in read_modules(package):
-        for node in module.nodes:
+    for path in sorted(package.rglob("*.py")):
+        module = path.relative_to(package.parent).as_posix()
+        for node in ast.walk(ast.parse(path.read_text("utf-8"))):
             if isinstance(node, ast.Call):
                 extraction.messages.update(_messages_of(node))
-                extraction.mistakes += [f"{module.name}:{node.lineno}: {text}" for text in _mistakes(node)]
+                extraction.mistakes += [f"{module}:{node.lineno}: {text}" for text in _mistakes(node)]
             elif isinstance(node, ast.ClassDef):
                 extraction.messages.update(Message(text) for text in _help_of(node))
     for path in (package / "texts").rglob("*.toml"):

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from lint.limits import PACKAGE
+from lint import PACKAGE
 
 JUDGES = (
     "model/doubts.py",

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from lint.limits import PACKAGE
+from lint import PACKAGE
 
 OWNERS = ("backend/access/", "backend/model/")
 _FORBIDDEN = re.compile(r"TtlCache|THIS_QUESTION|\w*max_age\w*|\w*cache_key")

@@ -18,9 +18,9 @@ from babel.messages.pofile import read_po, write_po
 from ko_tui.texts.i18n import DOMAIN, ENGLISH, LANGUAGES, LOCALE_DIRECTORY
 from ko_tui.texts.interruptions import PREFIX
 from ko_tui.util.templates import placeholders
+from lint import PACKAGE
 from lint.messages import Message, extract
 
-PACKAGE = Path(__file__).parent.parent / "ko_tui"
 _PLACEHOLDER = re.compile(r"{[^{}]*}")
 _WORD = re.compile(r"[A-Za-z]{2}|n/a")
 _COMMAND = re.compile(r"(kubectl |ko-tui --|--context )[^;]*[^.;]")

@@ -18,7 +18,7 @@ import pytest
 from tests.support.folders import ROOT
 
 FILES = sorted(str(path) for path in (ROOT / "ko_tui").rglob("*.py"))
-_LINE_BITS = 12  # lint/limits.py keeps files far shorter
+_LINE_BITS = 12  # for 4,095 lines; every file is far shorter
 _TOOL = sys.monitoring.COVERAGE_ID
 
 
