@@ -1,4 +1,4 @@
-"""What OVN 26.09 does differently. The scripts in findings/ show each with the real programs."""
+"""What OVN 26.09 does differently. The scripts in tests/findings/ show each with the real programs."""
 
 import gzip
 

@@ -1,4 +1,4 @@
-"""What findings/health-check-from-gateway-address.sh shows, put into the saved real cluster."""
+"""What tests/findings/health-check-from-gateway-address.sh shows, put into the saved real cluster."""
 
 from collections.abc import Iterator
 from typing import Any

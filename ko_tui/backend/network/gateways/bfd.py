@@ -1,6 +1,6 @@
 """Find BFD sessions that are down or unused, and those that are only recorded as up.
 
-findings/bfd-*.sh show the behaviour of OVN 23.03 and 26.09 that these checks rest on.
+tests/findings/bfd-*.sh show the behaviour of OVN 23.03 and 26.09 that these checks rest on.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence

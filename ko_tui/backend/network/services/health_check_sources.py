@@ -1,7 +1,7 @@
 """Find health checks of load balancers that use the address of a subnet's gateway.
 
 The switch then answers ARP for the gateway with the MAC address of the checks. OVN 26.09 uses the router's MAC address
-if the router has the load balancer too (findings/health-check-from-gateway-address.sh).
+if the router has the load balancer too (tests/findings/health-check-from-gateway-address.sh).
 """
 
 from collections.abc import Iterator

@@ -1,4 +1,4 @@
-"""What findings/bfd-*.sh show, put into the demo."""
+"""What tests/findings/bfd-*.sh show, put into the demo."""
 
 import pytest
 

@@ -15,7 +15,7 @@ set -euo pipefail
 OVS=3.5.0-1+b1
 there=$(mktemp -d)
 trap 'rm -rf "$there"' EXIT
-"$(dirname "$0")/../tests/unpack-packages" trixie "$there/root" openvswitch-common=$OVS openvswitch-switch=$OVS libc6 \
+"$(dirname "$0")/../unpack-packages" trixie "$there/root" openvswitch-common=$OVS openvswitch-switch=$OVS libc6 \
     libssl3t64 libunbound8 libxdp1 libbpf1 libevent-2.1-7t64 libelf1t64 libnuma1 zlib1g libzstd1
 
 # In the namespaces: a node that has 192.0.2.1 on its bridge uplink and 198.51.100.1 on a device of its own, and two tunnels:

@@ -13,7 +13,7 @@ trap finish EXIT
 # With NEWEST=1: OVN 26.09 from Debian experimental. Its programs run through the C library that they were built with.
 install_newest_ovn() {
     local ovn=26.09.0-1 ovs=4.0.0-2+b1 libraries="$there/root/usr/lib/$(uname -m)-linux-gnu" program
-    "${BASH_SOURCE[0]%/*}/../tests/unpack-packages" sid+experimental "$there/root" ovn-common=$ovn ovn-central=$ovn \
+    "${BASH_SOURCE[0]%/*}/../unpack-packages" sid+experimental "$there/root" ovn-common=$ovn ovn-central=$ovn \
         ovn-host=$ovn openvswitch-common=$ovs openvswitch-switch=$ovs libc6 libssl3t64 libssl4 libcap-ng0 libudev1 \
         libunbound8 libxdp1 libbpf1 libevent-2.1-7t64 libelf1t64 libnuma1 zlib1g libzstd1
     mkdir "$there/bin"
@@ -28,7 +28,7 @@ install_newest_ovn() {
 install_ovn() {
     export OVS_RUNDIR="$there" OVN_RUNDIR="$there" OVN_NB_DB="unix:$there/nb.sock" OVN_SB_DB="unix:$there/sb.sock"
     [ -z "${NEWEST:-}" ] || { install_newest_ovn; return; }
-    "${BASH_SOURCE[0]%/*}/../tests/unpack-packages" bookworm "$there/root" ovn-common=$OVN ovn-central=$OVN ovn-host=$OVN \
+    "${BASH_SOURCE[0]%/*}/../unpack-packages" bookworm "$there/root" ovn-common=$OVN ovn-central=$OVN ovn-host=$OVN \
         openvswitch-common=$OVS openvswitch-switch=$OVS libunbound8 libxdp1 libbpf1 libevent-2.1-7 libnuma1 libelf1
     export PATH="$there/root/usr/bin:$there/root/usr/sbin:$there/root/usr/lib/openvswitch-switch:$PATH"
     export LD_LIBRARY_PATH="$there/root/usr/lib/$(uname -m)-linux-gnu"

@@ -3,7 +3,7 @@
 . "$(dirname "$0")/scratch-ovn.sh"
 if [ -z "${IN_GUEST:-}" ]; then
     install_ovn
-    GUEST="$there/guest" KERNEL_PACKAGE=linux-image-6.1.0-61-amd64 "$(dirname "$0")/../tests/in-guest" \
+    GUEST="$there/guest" KERNEL_PACKAGE=linux-image-6.1.0-61-amd64 "$(dirname "$0")/../in-guest" \
         env IN_GUEST="$there/root" PATH="$PATH:/usr/sbin:/sbin" LD_LIBRARY_PATH="$LD_LIBRARY_PATH" bash "$(realpath "$0")"
     exit
 fi
