@@ -2,7 +2,8 @@
 
 from collections.abc import Iterable, Sequence
 
-from ko_tui.widgets.menu import Action, ActionGroup
+from ko_tui.widgets.commands import Command
+from ko_tui.widgets.menu import Action, ActionGroup, Menu
 from ko_tui.widgets.shortcuts import Shortcut
 
 FIRST_ACTIONS = 7
@@ -14,6 +15,24 @@ _KEYS = {
 }
 _BY_SHORTCUT = {Shortcut[name]: group for group, names in _KEYS.items() for name in names}
 _BY_COMMAND = dict.fromkeys(("app.copy", "app.save", "app.raw", "app.exact"), ActionGroup.EXPORT)
+
+
+def with_row_commands(menu: Menu, commands: Iterable[Command]) -> Menu:
+    """Return the menu of a row with the row commands that it does not name.
+
+    Checks come first. The others follow the row's own actions, and precede the general commands at the end.
+    """
+    of_row = {command.id: command for command in commands if command.of_row}
+    named = {action.command for action in menu.actions}
+    checks: list[Action] = []
+    others: list[Action] = []
+    for command in of_row.values():
+        if command.of_row != "placed" and command.id not in named:
+            is_check = command.shortcut and _BY_SHORTCUT.get(command.shortcut) is ActionGroup.CHECK
+            (checks if is_check else others).append(Action(command=command.id, is_rare=command.is_rare))
+    own = (index for index, each in enumerate(menu.actions, 1) if not each.command or each.command in of_row)
+    end = max(own, default=0)
+    return menu._replace(actions=[*checks, *menu.actions[:end], *others, *menu.actions[end:]])
 
 
 def split_actions(actions: Iterable[Action]) -> tuple[list[Action], list[Action]]:

@@ -4,7 +4,7 @@ A widget, screen or the app lists its commands in a class attribute ``commands``
 Textual.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Literal
 
@@ -19,13 +19,16 @@ Completion = Literal[
 
 
 @dataclass(frozen=True, slots=True)
-class Command:
-    """A command of a screen or widget.
+class Command[S = object]:
+    """A command of a widget, or of a screen of the class ``S``.
 
     ``id`` is unique (``trace.reply``), and ``summary`` is its text in a menu. ``label`` replaces that of its
-    ``shortcut`` in the key bar. ``action`` is the Textual action (default: the last part of the id). ``colon`` has its
-    names on the ``:`` line, ``usage`` the arguments it takes there, and ``complete`` what they name. A command
-    ``of_row`` is offered only for the rows that have it in their menu.
+    ``shortcut`` in the key bar. ``colon`` has its names on the ``:`` line, ``usage`` the arguments it takes there,
+    and ``complete`` what they name.
+
+    It calls ``run`` with the screen, or else the Textual ``action`` (default: the last part of the id). Menus and the
+    key bar show it only if ``when`` holds for the screen; its key always works. A command ``of_row`` is in the menu
+    of each row; one that is "placed" only in the menus that name it. ``is_rare`` is that of its ``Action``.
     """
 
     id: str
@@ -37,15 +40,20 @@ class Command:
     usage: str = ""
     complete: Completion = ""
     priority: bool = False
-    of_row: bool = False
+    run: Callable[[S], object] | None = None
+    when: Callable[[S], object] | None = None
+    of_row: bool | Literal["placed"] = False
+    is_rare: bool = False
 
     @property
     def does(self) -> str:
         """The action that Textual runs."""
+        if self.run:
+            return f"run_command('{self.id}')"
         return self.action or self.id.rpartition(".")[2].replace("-", "_")
 
 
-def bindings(commands: Iterable[Command]) -> list[BindingType]:
+def bindings[S](commands: Iterable[Command[S]]) -> list[BindingType]:
     """Return the Textual bindings of these commands; those without a key are in menus and behind ``:``."""
     return [
         Binding(
@@ -61,15 +69,21 @@ def bindings(commands: Iterable[Command]) -> list[BindingType]:
     ]
 
 
-def object_command(id_prefix: str) -> Command:
-    """Return the command of a screen that opens the object behind the current line."""
-    return Command(f"{id_prefix}.object", Shortcut.OBJECT, tr("Show its object as YAML"), of_row=True)
+def object_command[S](id_prefix: str, when: Callable[[S], object] | None = None) -> Command[S]:
+    """Return the command that opens the object behind the current line. Without ``when``, menus place it."""
+    summary = tr("Show its object as YAML")
+    return Command(f"{id_prefix}.object", Shortcut.OBJECT, summary, when=when, of_row=bool(when) or "placed")
 
 
-def logs_command(id_prefix: str) -> Command:
-    """Return the command of a screen that shows the logs of the current line's node."""
-    summary = tr("Follow the logs of its node")
-    return Command(f"{id_prefix}.logs", Shortcut.LOGS, summary, colon=("logs",), of_row=True)
+def logs_command[S](
+    id_prefix: str,
+    when: Callable[[S], object] | None = None,
+    summary: str = N_("Follow the logs of its node"),
+) -> Command[S]:
+    """Return the command that shows the logs of the current line's node. Without ``when``, menus place it."""
+    return Command(
+        f"{id_prefix}.logs", Shortcut.LOGS, summary, colon=("logs",), when=when, of_row=bool(when) or "placed"
+    )
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from functools import cached_property
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from textual import on
 from textual.binding import Binding
@@ -46,7 +46,7 @@ class ConsoleScreen(BaseScreen):
     """The output of the last command, and below it the prompt for the next one."""
 
     mode = "console"
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         Command("console.type", Shortcut.EDIT, N_("Type a command")),
         Command("console.filter", Shortcut.FILTER, N_("Find in the output"), N_("/find")),
     )
@@ -103,8 +103,8 @@ class ConsoleScreen(BaseScreen):
         return Menu(tr("Output"), [Action(command="console.type", group=ActionGroup.INSPECT), *others])
 
     def activate_line(self) -> None:
-        if parse_flow(self.copy_text()).known:
-            open_flow_card(self, self.row_menu().actions)
+        if parse_flow(self.copy_text()).known and (card := self.row_card()):
+            open_flow_card(self, card.actions)
         else:
             super().activate_line()
 

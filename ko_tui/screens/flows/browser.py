@@ -19,7 +19,12 @@ from ko_tui.widgets.menu import Action, ActionGroup, Menu, command_actions
 from ko_tui.widgets.rule_browser import Level, RuleBrowser
 from ko_tui.widgets.shortcuts import Shortcut
 
-BROWSER_COMMANDS = (
+
+def _shows_rules(screen: object) -> bool:
+    return isinstance(screen, BrowserScreen) and (screen.in_rules or not screen.browser.opens_with_right)
+
+
+BROWSER_COMMANDS: tuple[Command, ...] = (
     Command("flows.pane", Shortcut.PANE, N_("Switch between tables and rules"), action="other_pane"),
     Command("flows.filter", Shortcut.FILTER, N_("Filter: a pod, port=80, table=12, or any text")),
     Command(
@@ -29,7 +34,12 @@ BROWSER_COMMANDS = (
         N_("drops"),
         action="only_drops",
     ),
-    Command("flows.unfold", Shortcut.UNFOLD, N_("Show all rules, or fold those without packets")),
+    Command(
+        "flows.unfold",
+        Shortcut.UNFOLD,
+        N_("Show all rules, or fold those without packets"),
+        when=_shows_rules,
+    ),
     Command("flows.syntax", Shortcut.SYNTAX, N_("Show flows in OVN's syntax, or in words")),
     object_command("flows"),
 )
@@ -87,10 +97,6 @@ class BrowserScreen[R](BaseScreen):
 
     def hints(self) -> Sequence[tuple[str, str]]:
         return *super().hints(), *([("←", tr("tables"))] if self.in_rules else ())
-
-    def offers(self, command: Command) -> bool:
-        hides_rules = not self.in_rules and self.browser.opens_with_right
-        return not (command.id == "flows.unfold" and hides_rules) and super().offers(command)
 
     def row_menu(self) -> Menu | None:
         """Return the menu of the selected rule, or else that of the selected table."""

@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple, Self
 
 from textual.widget import Widget
 
@@ -54,7 +54,7 @@ class PipelineScreen(TableScreen[Place]):
     topic = "datapaths"
     list_title = N_("Switches, routers and nodes")
     activity = N_("listing switches and routers")
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         logs_command("datapaths"),
         filter_command("datapaths", N_("Filter: a name, or a pod, address or text in the flows")),
     )

@@ -1,7 +1,7 @@
 """The explanation of tool output that was pasted or read from a file."""
 
 from collections.abc import Mapping, Sequence
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from ko_tui.ovn.explain.objects import object_tokens
 from ko_tui.ovn.ovs_flow import summarize_flow
@@ -22,7 +22,7 @@ _PACKET = regex(r"\b(?P<protocol>tcp|udp|sctp|icmp)(?:v?6)? (?P<source>\S+) -> (
 class ExplanationScreen(TextScreen):
     """The result of ``explain_output`` for ``text``."""
 
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         object_command("explanation"),
         Command("explanation.trace", Shortcut.TRACE, N_("Trace this packet"), action="trace_it"),
         FIND,

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from msgspec.structs import replace
 
@@ -46,7 +46,7 @@ class FlowsScreen(BrowserScreen[Twins]):
 
     mode = "flows"
     topic = "flows"
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         Command(
             "flows.openflow",
             Shortcut.OPENFLOW,

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import partial
-from typing import ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple, Self
 
 from ko_tui.backend.access.source import NODES
 from ko_tui.backend.commands.drops.tables import counted_tables
@@ -61,9 +61,9 @@ class NodeFlowsScreen(BrowserScreen[Rate]):
 
     mode = "openflow"
     topic = "dump"
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         *BROWSER_COMMANDS,
-        Command("openflow.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flow"), of_row=True),
+        Command("openflow.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flow"), of_row="placed"),
         Command(
             "openflow.node", Shortcut.OPENFLOW, N_("Show the same flows on the next node"), N_("next node")
         ),

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from itertools import groupby
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from textual.widget import Widget
 
@@ -36,7 +36,7 @@ class RegisterMapScreen(BaseScreen):
     mode = "flows"
     topic = "registers"
     transient = True
-    commands: ClassVar[tuple[Command, ...]] = (FIND,)
+    commands: ClassVar[tuple[Command[Self], ...]] = (FIND,)
 
     def __init__(self, datapath: DatapathInfo, stage: str = "") -> None:
         super().__init__()

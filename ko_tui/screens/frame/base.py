@@ -1,7 +1,8 @@
 """The base class of every full screen: its frame, its parts, and the events that it passes to them."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, ClassVar
+from inspect import iscoroutine
+from typing import Any, ClassVar, Self
 
 from textual import events, on
 from textual.app import ComposeResult
@@ -21,7 +22,7 @@ from ko_tui.screens.frame.menus import Menus
 from ko_tui.screens.frame.navigator import Navigator
 from ko_tui.screens.frame.prompt.command_prompt import COMMAND_SIGN, parse_command
 from ko_tui.screens.frame.title_line import TitleLine
-from ko_tui.screens.registry import commands_here
+from ko_tui.screens.registry import commands_here, commands_of
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar
@@ -46,10 +47,10 @@ DISABLED_ON_DASHBOARD = frozenset(
 class BaseScreen(ContentScreen):
     """A full screen. A subclass implements :meth:`body` and the methods of ContentScreen that it needs.
 
-    A command ``X`` in ``commands`` runs ``action_X()``, or ``take_X(args)`` if it is typed with arguments.
+    A command ``X`` in ``commands`` runs its function or ``action_X()``, or ``take_X(args)`` if it has arguments.
     """
 
-    commands: ClassVar[tuple[Command, ...]] = ()
+    commands: ClassVar[tuple[Command[Self], ...]] = ()
     BINDINGS = bindings(EVERYWHERE)
     HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (110, "-wide")]
     focused: Reactive[Widget | None] = Reactive(None, repaint=False)
@@ -108,7 +109,7 @@ class BaseScreen(ContentScreen):
         ]
 
     def _shortcuts_of_row(self) -> set[Shortcut]:
-        menu = self.row_menu() if isinstance(self.focused, LineView) else None
+        menu = self.row_card() if isinstance(self.focused, LineView) else None
         return {
             action.shortcut for action in self.menus.offered(menu.actions if menu else ()) if action.shortcut
         }
@@ -170,6 +171,12 @@ class BaseScreen(ContentScreen):
             run_typed(self, typed)
         except KoError as error:
             self.notices.show_error(error)
+
+    async def action_run_command(self, name: str) -> None:
+        """Call the function of the command with this id."""
+        for command in commands_of(self):
+            if command.id == name and command.run and iscoroutine(result := command.run(self)):
+                await result
 
     async def action_back(self) -> None:
         await self.navigator.back()

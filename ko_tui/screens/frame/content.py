@@ -6,8 +6,10 @@ lazy from pathlib import Path
 
 from ko_tui.render.lines import Line, Piece
 from ko_tui.screens.frame.worker import WorkerScreen
+from ko_tui.screens.registry import commands_of
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line
+from ko_tui.widgets.action_groups import with_row_commands
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.side_pane import SidePane
@@ -134,6 +136,11 @@ class ContentScreen(WorkerScreen):
         """Return the menu of the selected row; None without a row. This runs for each step of the cursor."""
         return None
 
+    def row_card(self) -> Menu | None:
+        """Return :meth:`row_menu` with all row commands. Call this one, and override that one."""
+        menu = self.row_menu()
+        return menu and with_row_commands(menu, commands_of(self))
+
     def general_actions(self) -> Sequence[Action]:
         """Return the commands that belong to no row, if this screen has its own names for them."""
         return ()
@@ -143,7 +150,8 @@ class ContentScreen(WorkerScreen):
 
     def offers(self, command: Command) -> bool:
         """Return whether a command can work now. Menus and the key bar leave out the others."""
-        return bool(self.check_action(command.does.partition("(")[0], ()))
+        applies = command.when is None or command.when(self)
+        return bool(applies and self.check_action(command.does.partition("(")[0], ()))
 
     def useless_commands(self) -> list[str]:
         """Return the ids of the general commands that have nothing to show for this screen."""

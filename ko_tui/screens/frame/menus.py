@@ -92,7 +92,7 @@ class Menus:
         is_dashboard = self._screen.ko.dashboard
 
         def with_more() -> Menu | None:
-            menu = (source or self._screen.row_menu)()
+            menu = (source or self._screen.row_card)()
             others = [Action(command="app.help", group=ActionGroup.OTHER, is_rare=True)]
             if not is_dashboard:
                 text = tr("Go to another screen, or look up a name")
@@ -293,7 +293,7 @@ class Menus:
             or screen.focused is not screen.list_view()
         ):
             return False
-        menu = screen.row_menu()
+        menu = screen.row_card()
         for action in self.offered(menu.actions if menu else ()):
             if action.run and action.shortcut is shortcut:
                 await self.run(action)

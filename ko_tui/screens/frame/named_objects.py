@@ -50,7 +50,7 @@ def open_line_menu(screen: BaseScreen, known: Sequence[ObjectRef] = (), *, is_pr
 
 def _with_objects(screen: BaseScreen, objects: Sequence[Action]) -> Menu | None:
     """Return the menu of the line. It begins with the command that the line advises, or with its objects."""
-    menu = screen.row_menu()
+    menu = screen.row_card()
     if menu is None:
         return None
     menu = menu._replace(actions=[*_table_actions(screen), *menu.actions])

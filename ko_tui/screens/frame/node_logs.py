@@ -4,7 +4,7 @@ import shlex
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from math import inf
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from textual.widget import Widget
 
@@ -40,7 +40,7 @@ class NodeLogsScreen(TextScreen):
     heading = N_("Node logs")
     topic = "logs"
     activity = N_("reading logs")
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         Command("logs.explain-all", None, N_("Explain all messages"), colon=("explain",)),
     )
 

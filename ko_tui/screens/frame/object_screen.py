@@ -1,6 +1,6 @@
 """The view of an object: its checks, its neighbours, its fields, and the messages that name it."""
 
-from typing import ClassVar, cast
+from typing import ClassVar, Self, cast
 
 from msgspec.structs import replace
 
@@ -26,11 +26,22 @@ lazy from ko_tui.screens.frame.links import ObjectLookup
 class ObjectScreen(OutputScreen):
     """Runs ``why``."""
 
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         Command("object.unfold", Shortcut.UNFOLD, N_("Show or hide all checks and log lines")),
         Command("object.object", Shortcut.OBJECT, N_("Show the object of this page as YAML")),
-        Command("object.pods", None, N_("List the pods of this page's object"), colon=("list",)),
-        Command("object.trace", Shortcut.TRACE, N_("Trace from this page's endpoint")),
+        Command(
+            "object.pods",
+            None,
+            N_("List the pods of this page's object"),
+            colon=("list",),
+            when=lambda screen: screen._has_pods(),
+        ),
+        Command(
+            "object.trace",
+            Shortcut.TRACE,
+            N_("Trace from this page's endpoint"),
+            when=lambda screen: screen._can_send(),
+        ),
         FIND,
     )
     report: ObjectReport | ServiceReport | None = None
@@ -67,13 +78,12 @@ class ObjectScreen(OutputScreen):
         named = [each for each in neighbours if f"{each.kind}/{each.name}" in words]
         open_line_menu(self, [object_at(each.kind, each.name) for each in named[:1]])
 
-    def offers(self, command: Command) -> bool:
+    def _has_pods(self) -> object:
         shown = self.report.view.object if self.report else None
-        applies = {
-            "object.trace": self._output.source or (shown and shown.kind == "Node"),
-            "object.pods": shown and (shown.kind in POLICY_KINDS or rows_of(shown.kind, shown.path)),
-        }
-        return bool(applies.get(command.id, True)) and super().offers(command)
+        return shown and (shown.kind in POLICY_KINDS or rows_of(shown.kind, shown.path))
+
+    def _can_send(self) -> object:
+        return self._output.source or (self.report and self.report.view.object.kind == "Node")
 
     def action_unfold(self) -> None:
         if self.report is None:

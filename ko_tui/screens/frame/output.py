@@ -1,6 +1,6 @@
 """The output of a command, as a shell shows it. The menu of a line has the objects that it names."""
 
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from msgspec.structs import replace
 
@@ -27,7 +27,7 @@ class OutputScreen(TextScreen):
 
     topic = "output"
     activity = N_("running")
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         object_command("output"),
         Command("output.all", Shortcut.UNFOLD, N_("Show the complete output")),
         FIND,

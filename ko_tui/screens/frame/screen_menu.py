@@ -31,7 +31,7 @@ _NOT_LISTED = ("app.help", "app.back")
 
 def screen_menu(screen: ContentScreen) -> Menu:
     """Return the actions of the screen, of all screens, and of the selected row that have a key; then the commands."""
-    row = screen.row_menu()
+    row = screen.row_card()
     of_row = [action for action in (row.actions if row else ()) if action.command or action.shortcut]
     own = {action.command for action in of_row}
     of_row += [action for action in screen.general_actions() if action.command not in own]

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterable
 from textual.widget import Widget
 
 from ko_tui.screens.frame.base import BaseScreen
+from ko_tui.screens.registry import commands_of
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import SORTING, LineTable
@@ -31,6 +32,16 @@ def pane_command(prefix: str) -> Command:
     )
 
 
+def pause_command(prefix: str) -> Command[BaseScreen]:
+    """Return the command ``PREFIX.pause``, which a snapshot does not offer."""
+    summary = N_("Pause or resume automatic refresh")
+    return Command(f"{prefix}.pause", None, summary, colon=("pause",), when=_may_be_live)
+
+
+def _may_be_live(screen: BaseScreen) -> bool:
+    return screen.session is None or screen.session.live
+
+
 class TableScreen[R](BaseScreen):
     """A screen with one table. Subclasses implement :meth:`menu_of`."""
 
@@ -49,7 +60,9 @@ class TableScreen[R](BaseScreen):
     def with_table_actions(self, menu: Menu) -> Menu:
         """Return a menu with the commands of the screen that it lacks, and that apply to every row."""
         listed = {action.command for action in menu.actions}
-        others = (each.id for each in (*self.commands, *SORTING) if not each.of_row and each.id not in listed)
+        others = (
+            each.id for each in (*commands_of(self), *SORTING) if not each.of_row and each.id not in listed
+        )
         return menu._replace(actions=[*menu.actions, *command_actions("app.copy", *others)])
 
     def selected_row(self) -> R | None:

@@ -1,7 +1,7 @@
 """Screens that show a fixed text, such as raw output or shell commands."""
 
 from collections.abc import Iterable, Sequence
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from textual.widget import Widget
 
@@ -27,7 +27,7 @@ class TextScreen(BaseScreen):
 
     transient = True
     heading = ""  # the title of the panel, if it is not the crumb
-    commands: ClassVar[tuple[Command, ...]] = (FIND,)
+    commands: ClassVar[tuple[Command[Self], ...]] = (FIND,)
 
     def __init__(
         self,

@@ -15,7 +15,7 @@ from ko_tui.screens.frame.object_menu import object_actions, object_row, rows_of
 from ko_tui.screens.frame.prompt.command_prompt import open_command_prompt
 from ko_tui.screens.pods.rows import group_lines
 from ko_tui.texts.i18n import N_, tr
-from ko_tui.widgets.menu import Action, ActionGroup, Menu, command_actions
+from ko_tui.widgets.menu import Action, ActionGroup, Menu
 lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
 lazy from ko_tui.backend.commands.pod_states.cells import PodCells
 lazy from ko_tui.screens.frame.base import BaseScreen
@@ -33,13 +33,10 @@ def endpoint_menu(
     screen: BaseScreen, end: Endpoint, state: PodCells | None, details: EndpointDetails
 ) -> Menu:
     """Return the menu of a pod, NIC, node or Service. The objects that it relates to are added as they are read."""
-    can_send = end.kind != "service" and (not end.why_untraceable or any(nic.lsp for nic in end.attached))
     actions = [
-        *command_actions(*(["pods.trace-from"] if can_send else []), "pods.trace-to", "pods.why-not"),
         *_source_actions(screen, end),
         *(_target_actions(screen, end, state) if state and state.cells else ()),
         *_related_actions(screen, end, state, details),
-        *_inspecting_actions(end),
     ]
     return Menu(
         endpoint_title(end), actions, partial(details.lines, end, state, is_menu=True), (end.kind, end.key)
@@ -98,20 +95,6 @@ def _related_actions(
     if end.kind == "node":
         show = partial(screen.navigator.open_above, "pods", rows_of("Node", end.name))
         yield Action(tr("List its pods"), show, group=ActionGroup.RELATED)
-
-
-def _inspecting_actions(end: Endpoint) -> Iterator[Action]:
-    has_port = not end.host_network and any(nic.lsp for nic in (end, *end.attached))
-    if has_port or end.kind == "service":
-        yield Action(command="pods.logical")
-    if has_port and end.node:
-        yield Action(command="pods.openflow", is_rare=True)
-    if end.node:
-        yield Action(command="pods.logs")
-    yield Action(command="pods.object")
-    yield Action(command="pods.since", is_rare=True)
-    if end.kind != "service":
-        yield Action(command="pods.capture", is_rare=True)
 
 
 def group_menu(screen: BaseScreen, group: PodGroup) -> Menu:

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from textual.widget import Widget
 
@@ -32,7 +32,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
     activity = N_("listing policies")
     heading = N_("Policies, with what they select and allow")
     kinds: ClassVar[tuple[str, ...]] = POLICY_KINDS[:-1]
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         filter_command("policies"),
         pane_command("policies"),
     )

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
 from functools import partial
-from typing import ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple, Self
 
 from textual.timer import Timer
 from textual.widget import Widget
@@ -16,7 +16,7 @@ from ko_tui.screens.frame.demo_guide import FIRST_POD, show_hint
 from ko_tui.screens.frame.links import object_of_endpoint
 from ko_tui.screens.frame.pacing import is_shown
 from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
-from ko_tui.screens.pods.commands import EndpointCommands, shell_commands
+from ko_tui.screens.pods.commands import ENDPOINT_COMMANDS, shell_commands
 from ko_tui.screens.pods.details import EndpointDetails
 from ko_tui.screens.pods.filter import PodFilter, PodTableFilter, parse_pod_filter
 from ko_tui.screens.pods.groups import PodGroup, problem_count
@@ -26,7 +26,7 @@ from ko_tui.screens.pods.table import PodTable
 from ko_tui.screens.pods.updates import InventoryChanged, InventoryUpdates
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
-from ko_tui.widgets.commands import ALL_NAMESPACES, Command, logs_command, object_command
+from ko_tui.widgets.commands import ALL_NAMESPACES, Command
 from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.menu import Action, Menu
 from ko_tui.widgets.panel import Group, ListPanel
@@ -83,24 +83,12 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         "…": N_("checking connections"),
         "▸ ▾": N_("folded, unfolded"),
     }
-    commands: ClassVar[tuple[Command, ...]] = (
-        Command("pods.trace-from", Shortcut.TRACE, N_("Trace from it"), of_row=True),
-        Command("pods.trace-to", Shortcut.TRACE_TO, N_("Trace to it"), of_row=True),
-        Command(
-            "pods.why-not",
-            Shortcut.WHY,
-            N_("Check its setup, events and logs (why)"),
-            action="why",
-            of_row=True,
-        ),
+    commands: ClassVar[tuple[Command[Self], ...]] = (
+        *ENDPOINT_COMMANDS,
         Command("pods.problems", Shortcut.PROBLEMS, N_("Show only problems, or all")),
         Command(
             "pods.unfold", Shortcut.UNFOLD, N_("Unfold or fold the groups, or the pods on the host network")
         ),
-        Command("pods.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), of_row=True),
-        Command("pods.openflow", Shortcut.OPENFLOW, N_("Show its OpenFlow flows"), of_row=True),
-        logs_command("pods"),
-        object_command("pods"),
         filter_command("pods", N_("Filter: text, ~regex, -l LABELS")),
         pane_command("pods"),
         Command(
@@ -109,15 +97,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             N_("Group by node, by VPC and subnet, by namespace or by workload"),
             colon=("group",),
             usage="[node | subnet | namespace | workload | none]",
-        ),
-        Command("pods.capture", None, N_("Capture its packets"), colon=("capture", "tcpdump"), of_row=True),
-        Command(
-            "pods.since",
-            None,
-            N_("Show the changes that affect it"),
-            action="changes",
-            colon=("history",),
-            of_row=True,
         ),
     )
 
@@ -134,7 +113,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         )
         self.updates = InventoryUpdates(self, self._update_rows)
         self._filter = PodTableFilter(self, self.states, self._describe_rows)
-        self.add_commands(EndpointCommands(self))
         self._notice_is_on_list = False  # so it may be cleared, unlike a message from another screen
         self._details = EndpointDetails(self, self.show_details)
         self._is_card_open = False
@@ -389,10 +367,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def menu_opened(self) -> None:
         self.show_details()
 
-    def offers(self, command: Command) -> bool:
-        is_live = self.session is not None and self.session.live
-        return (is_live or command.id != "pods.capture") and super().offers(command)
-
     def row_menu(self) -> Menu | None:
         if self.table.entry is None:
             return None
@@ -421,10 +395,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             self.show_details()
         else:
             super().activate_line()
-
-    def action_why(self) -> None:
-        if (endpoint := self.selected_row()) is not None:
-            self.run_line(f"why {endpoint.key}")
 
     def current_object(self) -> ObjectLookup:
         return object_of_endpoint(self.table.current) if self.table.current else None

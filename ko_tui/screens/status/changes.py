@@ -2,7 +2,7 @@
 
 import shlex
 from collections.abc import Iterable, Sequence
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from textual.widget import Widget
 
@@ -38,7 +38,7 @@ class ChangesScreen(TableScreen["ObjectChange"]):
     mode = "changes"
     topic = "changes"
     activity = N_("reading the log of the northbound database")
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         Command(
             "changes.unfold",
             Shortcut.UNFOLD,

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from functools import partial
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from textual.widget import Widget
 
@@ -22,7 +22,7 @@ from ko_tui.screens.frame.links import flow_object
 from ko_tui.screens.frame.object_menu import logs_action, object_row
 from ko_tui.screens.frame.prompt.words import split_filter, split_words
 from ko_tui.screens.frame.screen_query import run_query
-from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command
+from ko_tui.screens.frame.table import DetailsScreen, filter_command, pane_command, pause_command
 from ko_tui.syntax.query_parser import CommandLineParser
 from ko_tui.texts.i18n import N_, join, plural, tr
 from ko_tui.util.escaping import json_text
@@ -47,14 +47,14 @@ class DropsScreen(DetailsScreen[RuleDrops]):
     mode = "drops"
     topic = "drops"
     activity = N_("reading the counters of all nodes")
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         Command(
             "drops.unfold",
             Shortcut.UNFOLD,
             N_("Show or hide routine drops (such as multicast)"),
             action="all",
         ),
-        Command("drops.pause", None, N_("Pause or resume automatic refresh"), colon=("pause",)),
+        pause_command("drops"),
         logs_command("drops"),
         pane_command("drops"),
         filter_command("drops"),
@@ -198,10 +198,6 @@ class DropsScreen(DetailsScreen[RuleDrops]):
 
     def menu_of(self, row: RuleDrops) -> Menu:
         return drop_menu(self, row, self.table.rows)
-
-    def offers(self, command: Command) -> bool:
-        is_snapshot = self.session is not None and not self.session.live
-        return not (command.id == "drops.pause" and is_snapshot) and super().offers(command)
 
     async def action_back(self) -> None:
         await (self.navigator.back() if self._selected else super().action_back())

@@ -104,10 +104,7 @@ def _problem_menu(screen: BaseScreen, problem: ListedProblem) -> Menu:
             actions.append(
                 changes_action(screen, tr("Show when {name} changed", name=object_title(cause)), cause)
             )
-    actions += [
-        *command_actions("status.logs", *(["status.object"] if finding.object else [])),
-        Action(tr("Copy this problem, with its command"), command="app.copy"),
-    ]
+    actions.append(Action(tr("Copy this problem, with its command"), command="app.copy"))
 
     def facts(width: int) -> list[Line]:
         return [*text_lines(finding.title, tone="strong"), *detail_lines(finding, width + 2, indent=0)]

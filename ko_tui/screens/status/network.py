@@ -1,7 +1,7 @@
 """The tree of all VPCs and subnets, as the Status screen has read them."""
 
 from collections.abc import Callable, Iterable, Sequence
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from textual.widget import Widget
 
@@ -26,7 +26,7 @@ class NetworkScreen(BaseScreen):
     crumb = N_("Network")
     transient = True
     legend = {"✖ ▲": N_("a problem of the VPC, the subnet or one of its pods"), "■": N_("used addresses")}
-    commands: ClassVar[tuple[Command, ...]] = (FIND,)
+    commands: ClassVar[tuple[Command[Self], ...]] = (FIND,)
 
     def __init__(self, latest: Callable[[], tuple[NetworkTree | None, float]]) -> None:
         super().__init__()

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from textual.containers import Grid
 from textual.widget import Widget
@@ -58,8 +58,14 @@ class TcpdumpScreen(FormScreen):
 
     mode = "tcpdump"
     wide_fields = 2
-    commands: ClassVar[tuple[Command, ...]] = (
-        Command("capture.trace", Shortcut.TRACE, N_("Trace this packet"), of_row=True),
+    commands: ClassVar[tuple[Command[Self], ...]] = (
+        Command(
+            "capture.trace",
+            Shortcut.TRACE,
+            N_("Trace this packet"),
+            when=lambda screen: screen.view.cursor in screen.packets.by_line,
+            of_row=True,
+        ),
         Command("capture.fields", Shortcut.EDIT, N_("Edit fields")),
         Command("capture.filter", Shortcut.FILTER, N_("Find in captured packets"), N_("/find")),
     )
@@ -67,7 +73,7 @@ class TcpdumpScreen(FormScreen):
     def __init__(self) -> None:
         super().__init__()
         self._output = TextView("", highlight_packet, id="packets")
-        self.packets = PacketList(self._output, 0, "")
+        self.packets: PacketList = PacketList(self._output, 0, "")
         self._shell_commands: list[str] = []  # filled by the thread
         self._capture: BackgroundTask | None = None  # after it is stopped, it still reports on its file
 
@@ -287,7 +293,7 @@ class TcpdumpScreen(FormScreen):
             return Menu(tr("Packets"), actions)
         return Menu(
             tr("Packet"),
-            [Action(command="capture.trace"), *actions],
+            actions,
             lambda _: text_lines(*packet_details(packet).split("\n")),
             self.view.cursor + 1,
         )

@@ -3,7 +3,7 @@
 import shlex
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from msgspec.structs import replace
 from textual.containers import Container, Vertical
@@ -58,7 +58,7 @@ class BuilderScreen(FormScreen):
     wide_fields = 4
     activity = N_("listing pods")
     AUTO_FOCUS = ""  # no field has the focus while a trace runs
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         Command(
             "builder.run",
             Shortcut.OPEN,

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Sequence
 from math import inf
-from typing import ClassVar, NamedTuple
+from typing import ClassVar, NamedTuple, Self
 
 from textual.widget import Widget
 from textual.widgets import Static
@@ -57,7 +57,7 @@ class ForkScreen(BaseScreen):
         "═": N_("same in both"),
         "├": N_("start of a pipeline"),
     }
-    commands: ClassVar[tuple[Command, ...]] = (
+    commands: ClassVar[tuple[Command[Self], ...]] = (
         Command("fork.unfold", Shortcut.UNFOLD, N_("Unfold or fold the equivalent stages")),
         Command("fork.path", Shortcut.FORK, N_("Stop comparing the traces"), N_("one trace")),
     )

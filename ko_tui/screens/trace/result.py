@@ -1,9 +1,9 @@
 """The trace screen: the verdict on a packet, and its stages in the logical flows."""
 
 import shlex
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from msgspec.structs import replace
 from textual.widget import Widget
@@ -70,8 +70,8 @@ class TraceScreen(VerdictScreen):
         "·": N_("an alternative that does not match"),
         "◆": N_("differs from the last trace"),
     }
-    commands: ClassVar[tuple[Command, ...]] = (
-        Command("trace.why-not", Shortcut.WHY, N_("Show why the other rules lost"), of_row=True),
+    commands: ClassVar[tuple[Command[Self], ...]] = (
+        Command("trace.why-not", Shortcut.WHY, N_("Show why the other rules lost"), of_row="placed"),
         Command(
             "trace.left",
             Shortcut.LEFT,
@@ -84,17 +84,33 @@ class TraceScreen(VerdictScreen):
             N_("Next register, or pipeline when stepping"),
             action="sideways(1)",
         ),
-        Command("trace.step-mode", Shortcut.STEP, N_("Step through the stages"), colon=("step",)),
-        Command("trace.next-name", Shortcut.PANE, N_("Next name in the flow"), action="name(1)", of_row=True),
+        Command(
+            "trace.step-mode",
+            Shortcut.STEP,
+            N_("Step through the stages"),
+            colon=("step",),
+            when=lambda screen: screen.stages.rail.stages and not screen.stages.is_stepping,
+        ),
+        Command(
+            "trace.next-name", Shortcut.PANE, N_("Next name in the flow"), action="name(1)", of_row="placed"
+        ),
         Command(
             "trace.previous-name",
             Shortcut.PREVIOUS_NAME,
             N_("Previous name in the flow"),
             action="name(-1)",
-            of_row=True,
+            of_row="placed",
         ),
-        Command("trace.unfold", Shortcut.UNFOLD, N_("Unfold or fold the stages"), of_row=True),
-        Command("trace.probe", Shortcut.PROBE, N_("Try the connection"), colon=("probe",)),
+        Command("trace.unfold", Shortcut.UNFOLD, N_("Unfold or fold the stages"), of_row="placed"),
+        Command(
+            "trace.probe",
+            Shortcut.PROBE,
+            N_("Try the connection"),
+            colon=("probe",),
+            when=lambda screen: (
+                screen.result.plan.can_be_probed and screen._has_packets(lambda saved: saved.probe)
+            ),
+        ),
         Command("trace.edit", Shortcut.EDIT, N_("Edit the packet")),
         Command("trace.swap", Shortcut.SWAP, N_("Swap the source and the destination")),
         Command(
@@ -106,29 +122,44 @@ class TraceScreen(VerdictScreen):
             complete="trace",
         ),
         Command(
-            "trace.next", Shortcut.NEXT_ENDPOINT, N_("Next endpoint of the Service"), action="endpoint(1)"
+            "trace.next",
+            Shortcut.NEXT_ENDPOINT,
+            N_("Next endpoint of the Service"),
+            action="endpoint(1)",
+            when=lambda screen: len(screen.result.endpoints) > 1,
         ),
-        Command("trace.previous", Shortcut.PREVIOUS_ENDPOINT, N_("Previous endpoint"), action="endpoint(-1)"),
+        Command(
+            "trace.previous",
+            Shortcut.PREVIOUS_ENDPOINT,
+            N_("Previous endpoint"),
+            action="endpoint(-1)",
+            when=lambda screen: len(screen.result.endpoints) > 1,
+        ),
         object_command("trace"),
-        Command("trace.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), of_row=True),
+        Command("trace.logical", Shortcut.LOGICAL_FLOWS, N_("Show its logical flows"), of_row="placed"),
         Command(
             "trace.openflow",
             Shortcut.OPENFLOW,
             N_("Show or hide OpenFlow"),
             colon=("ofproto",),
-            of_row=True,
+            of_row="placed",
         ),
         logs_command("trace"),
         Command("trace.filter", Shortcut.FILTER, N_("Find in the stages"), N_("/find")),
         Command("trace.reply", None, N_("Trace the reply"), colon=("reply",)),
         Command(
-            "trace.follow", None, N_("Count the real packets at each point of the path"), colon=("follow",)
+            "trace.follow",
+            None,
+            N_("Count the real packets at each point of the path"),
+            colon=("follow",),
+            when=lambda screen: screen._has_packets(lambda saved: saved.capture),
         ),
         Command(
             "trace.record",
             None,
             N_("Save a snapshot with this connection, its probe and its counts"),
             colon=("record",),
+            when=lambda screen: screen._has_packets(),
         ),
     )
 
@@ -200,22 +231,12 @@ class TraceScreen(VerdictScreen):
             return False
         return super().check_action(action, parameters)
 
-    def offers(self, command: Command) -> bool:
+    def _has_packets(self, part: Callable[[RecordedPackets], object] | None = None) -> bool:
+        """Return whether real packets are available: on a live cluster, or as this ``part`` of a snapshot."""
         session = self.session
-        plan = self.result.plan
-        if command.id == "trace.step-mode":
-            return bool(self.stages.rail.stages) and not self.stages.is_stepping
-        if command.id in ("trace.next", "trace.previous"):
-            return len(self.result.endpoints) > 1
-        if command.id not in ("trace.probe", "trace.follow", "trace.record"):
-            return super().offers(command)
         if session is None or session.options.mode == STRICT:
             return False
-        if command.id == "trace.probe":
-            return plan.can_be_probed and (session.live or bool(recorded_packets(session, plan).probe))
-        return session.live or (
-            command.id == "trace.follow" and bool(recorded_packets(session, plan).capture)
-        )
+        return session.live or bool(part and part(recorded_packets(session, self.result.plan)))
 
     def action_record(self) -> None:
         ConnectionExporter(self).propose_snapshot()
@@ -280,10 +301,7 @@ class TraceScreen(VerdictScreen):
 
         def find(session: Cluster, _cancel: Cancel) -> list[dict[str, ObjectRef]]:
             return [
-                flow_objects(
-                    session,
-                    [stage.stage.uuid for stage in part.flows.stages if stage.stage.uuid],
-                )
+                flow_objects(session, [stage.stage.uuid for stage in part.flows.stages if stage.stage.uuid])
                 for part in result.path.legs
             ]
 
@@ -299,12 +317,7 @@ class TraceScreen(VerdictScreen):
 
     def _replace_result(self, result: Connection) -> None:
         """Show another trace of the same request."""
-        for topic in (
-            "way-back",
-            "objects",
-            "datapath",
-            TOPIC,
-        ):  # they belong to the old result
+        for topic in ("way-back", "objects", "datapath", TOPIC):  # they belong to the old result
             self.cancel_task(topic)
         if connection_key(result.plan) != connection_key(self.result.plan):
             self.packets = RecordedPackets()

@@ -126,7 +126,7 @@ def test_a_defect_is_told_in_a_line_and_its_details_go_to_a_file(tmp_path: Path)
         "from ko_tui.cli.entry import main\n"
         "from ko_tui.screens.pods.screen import PodsScreen\n"
         "def fail(self, token='SECRET'): raise ValueError('of nobody')\n"
-        "PodsScreen.action_trace_to = fail\n"
+        "PodsScreen.selected_row = fail\n"
         "sys.exit(main(['--demo']))\n"
     )
     with Terminal([PROGRAM[0], "-c", broken], tmp_path) as terminal:

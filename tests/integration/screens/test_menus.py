@@ -10,6 +10,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.screens.frame.object_menu import rows_of
 from ko_tui.screens.registry import every_command
 from ko_tui.screens.trace.builder import BuilderScreen
+from ko_tui.widgets.commands import Command
 from ko_tui.widgets.shortcuts import Shortcut
 from tests.integration.screens.conftest import Running, open_demo
 from tests.support.saved import open_model
@@ -119,6 +120,28 @@ async def test_the_filter_and_the_keys_of_a_card_find_its_other_actions(running:
         await driven.press("T")  # of the node's first actions, and not of the selected pod
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         await driven.until(lambda: driven.app.screen.field("destination").value == "node/kube-ovn-worker")
+
+
+@pytest.mark.parametrize("line", ["pods", "status", "flows", f"trace {BLOCKED}"])
+async def test_a_new_row_command_needs_only_its_declaration(
+    running: Running, monkeypatch: pytest.MonkeyPatch, line: str
+) -> None:
+    async with running(open_session=open_demo) as driven:
+        await driven.command(line)
+        await driven.until(lambda: driven.app.screen.taken_at and not driven.app.screen.tasks)
+        screen = driven.app.screen
+        ran_on: list[object] = []
+        new = (
+            Command("new.shown", None, "Zebra shown", run=ran_on.append, when=lambda _: True, of_row=True),
+            Command("new.hidden", None, "Zebra hidden", run=ran_on.append, when=lambda _: False, of_row=True),
+        )
+        monkeypatch.setattr(type(screen), "commands", (*screen.commands, *new))
+        screen.menus.open_row()
+        await driven.press("/")
+        await driven.type("zebra")
+        assert driven.actions() == ["Zebra shown"]
+        await driven.press("enter")
+        await driven.until(lambda: ran_on == [screen])
 
 
 def test_a_key_has_one_name() -> None:

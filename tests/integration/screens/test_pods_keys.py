@@ -3,6 +3,7 @@
 import pytest
 
 from ko_tui.screens.frame.object_screen import ObjectScreen
+from ko_tui.screens.pods.commands import show_why
 from ko_tui.widgets.line_view import LineView
 from tests.integration.screens.conftest import ALL_POD_STATES, Running, open_demo
 from tests.integration.screens.driving import drives
@@ -46,7 +47,7 @@ async def test_esc_returns_from_a_screen_that_is_still_empty(
     monkeypatch.setattr(ObjectScreen, "fetch", lambda _self, _session, cancel, fresh: cancel.wait(60))
     async with running(open_session=open_demo) as driven:
         pods = driven.app.screen
-        pods.action_why()
+        show_why(pods)
         await driven.until(lambda: "output" in driven.app.screen.tasks)
         driven.app.screen.tasks["output"].activity = "reading"
         await driven.app.screen.action_back()
