@@ -3,13 +3,15 @@
 from collections.abc import Iterable, Sequence
 from typing import Protocol
 
+from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.status.connections import STEP_NAMES
+from ko_tui.backend.model.fault import Category, Fault
 from ko_tui.backend.model.finding import Finding, causes_first, is_consequence
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import NOTES, PASSED, Severity
-from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
+from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, padded, table_lines
@@ -17,9 +19,9 @@ from ko_tui.render.outcome import outcome_sign
 from ko_tui.render.page import Page
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
+lazy from ko_tui.backend.commands.ko.diagnose.checks import SubnetSummary
 lazy from ko_tui.backend.commands.report_result import ReportResult
 
-ALWAYS_SHOWN = ("subnet.addresses",)
 MAX_LISTED = 5  # if more objects have the same result, it is shown only once
 
 
@@ -49,9 +51,9 @@ def report_lines(checks: Sequence[Finding], width: int, *, show_passed: bool) ->
     shown = [
         check
         for check in checks
-        if show_passed or check.severity is not Severity.OK or check.key in ALWAYS_SHOWN
+        if show_passed or check.severity is not Severity.OK or isinstance(check.fault, SubnetSummary)
     ]
-    shown = causes_first(shown, lambda check: (check.key, check.object))
+    shown = causes_first(shown, lambda check: (check.fault.category, check.object))
     lines: list[Line] = []
     follows_block = False
     for check, objects in _objects_by_result(shown).items():
@@ -69,9 +71,12 @@ def report_lines(checks: Sequence[Finding], width: int, *, show_passed: bool) ->
 def _objects_by_result(checks: Iterable[Finding]) -> dict[Finding, list[str]]:
     """Return each distinct result with the objects that have it."""
     objects: dict[Finding, list[str]] = {}
+    faults: dict[Category, Fault] = {}
     for check in checks:
-        facts = check.facts if is_consequence(check) or "outcome" in check.facts else {}
-        objects.setdefault(untyped_replace(check, object="", facts=facts), []).append(check.object)
+        result = replace(check, object="")
+        if not (is_consequence(check) or "outcome" in check.facts):  # its fault names the object too
+            result = replace(result, fault=faults.setdefault(check.fault.category, check.fault), details=())
+        objects.setdefault(result, []).append(check.object)
     return objects
 
 

@@ -76,14 +76,13 @@ from ko_tui.backend.access.source import Cancel, SourceInfo
 from ko_tui.backend.commands.query_fields import Parameter, given_fields
 from ko_tui.backend.model.advice import not_advising, without_commands
 from ko_tui.backend.model.crashes import (
-    CRASHED,
     Crash,
     collecting_crashes,
     without_repeated_crashes,
 )
+from ko_tui.backend.model.doubts import DoubtfulFile
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.severity import PASSED, Severity
-from ko_tui.backend.model.untyped import untyped_finding
+from ko_tui.backend.model.severity import PASSED
 from ko_tui.command_list import QUERIES
 from ko_tui.errors import ConflictingOptionsError, KoError, NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.texts.i18n import ENGLISH, N_, Phrase, for_shell, tr
@@ -473,19 +472,20 @@ def _with_doubts[R: Result](result: R, cluster: Cluster, frontend: Frontend) -> 
 
 def _with_crashes[R: Result](result: R, crashes: Sequence[Crash], frontend: Frontend) -> R:
     """Return a result that is not a yes. Crashes that it lacks are added, and shown as notes."""
-    known = {finding.evidence for finding in result.findings if finding.key == CRASHED}
+    category = crashes[0].fault.category
+    known = {finding.evidence for finding in result.findings if finding.fault.category == category}
     missing = [crash for crash in crashes if crash.evidence not in known]
     for crash in missing:
         frontend.note(crash.title)
     # A result of many traces has only the key and the title of a crash, for each source.
-    others = [finding for finding in result.findings if finding.key != CRASHED or isinstance(finding, Crash)]
+    others = [each for each in result.findings if each.fault.category != category or isinstance(each, Crash)]
     findings = without_repeated_crashes([*others, *missing])
     return replace(result, ok=None if result.ok else result.ok, findings=findings)
 
 
 def _with_file_warnings[R: Result](result: R, info: SourceInfo) -> R:
     """Return a result with a finding for each warning about the database file that it comes from."""
-    findings = [untyped_finding(Severity.WARNING, warning.key, warning.text) for warning in info.warnings]
+    findings = [Finding.of(DoubtfulFile(warning.key, warning.text)) for warning in info.warnings]
     return replace(result, findings=[*result.findings, *findings]) if findings else result
 
 

@@ -23,7 +23,7 @@ _reports: dict[tuple[str, str], str] = {}  # the path, by the type and the place
 class Crashed(Fault, frozen=True):
     """A check raised. Only the ``report`` has the message of the exception, which may contain secrets."""
 
-    key = "check.crashed"
+    key = CRASHED
     severity = Severity.UNKNOWN
     title = N_("A check crashed; see {report}")
     evidence = N_("{error} in {place}")

@@ -9,38 +9,57 @@ from ko_tui.backend.access.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.replicas.databases import SCHEMA, DatabaseName
 from ko_tui.backend.access.source import ALTERED_MATCH
-from ko_tui.backend.model.crashes import CRASHED
+from ko_tui.backend.model.crashes import Crashed
 from ko_tui.backend.model.facts.northd import NORTHD_STATUS
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import IncompleteInventory
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.output.northd_status import parse_northd
 from ko_tui.texts.i18n import N_, tr
 
-STALE = "database.stale"
 DOUBT_AGE = 60.0  # seconds after which a copy in doubt is read again
 _NO_NORTHD = N_("No ovn-northd is active, so the SB database may lack recent changes.")
+
+
+class StaleData(Fault, frozen=True):
+    key = "database.stale"
+    severity = Severity.UNKNOWN
+    title = N_("OVN data may be stale")
+
+
+class StaleDatabase(StaleData, frozen=True):
+    """The ``title`` is the reason, as a snapshot stores it."""
+
+    advice = N_("Check ovn-central: ko-tui status")
+    title: str
+
+
+class AlteredMatch(StaleDatabase, frozen=True):
+    advice = N_("Use the snapshot that is not redacted.")
+
+
+class DoubtfulFile(Fault, frozen=True):
+    """A warning about the file that an answer comes from."""
+
+    key_titles = (
+        ("file.truncated", N_("incomplete file")),
+        ("file.maybe_uncommitted", N_("may be uncommitted")),
+        (ALTERED_MATCH, N_("match not recorded")),
+    )
+    key: str
+    title: str
 
 
 def doubts(cluster: Cluster) -> list[Finding]:
     """Return a finding for each doubt about the databases that were read, or saved. Without one, no command runs."""
     reasons = [*_stale_reasons(cluster, "nb"), *_stale_reasons(cluster, "sb")]
     reasons += getattr(cluster.source, "saved_doubts", ())
-    advice = tr("Check ovn-central: ko-tui status")
-    altered = [
-        untyped_finding(
-            Severity.UNKNOWN, STALE, warning.text, next_step=tr("Use the snapshot that is not redacted.")
-        )
-        for warning in cluster.source.info.warnings
-        if warning.key == ALTERED_MATCH
-    ]
-    return altered + [
-        untyped_finding(Severity.UNKNOWN, STALE, reason, next_step=advice)
-        for reason in dict.fromkeys(reasons)
-        if reason
-    ]
+    altered = (AlteredMatch(each.text) for each in cluster.source.info.warnings if each.key == ALTERED_MATCH)
+    stale = map(StaleDatabase, filter(None, dict.fromkeys(reasons)))
+    return [Finding.of(fault) for fault in (*altered, *stale)]
 
 
 def may_differ_from_nodes(cluster: Cluster) -> bool:
@@ -50,7 +69,8 @@ def may_differ_from_nodes(cluster: Cluster) -> bool:
 
 def doubts_among(findings: Iterable[Finding]) -> list[Finding]:
     """Return the findings that put a whole result in doubt: stale data, missing endpoints, or a crashed check."""
-    return [finding for finding in findings if finding.key in (STALE, "inventory.incomplete", CRASHED)]
+    keys = StaleData.key, IncompleteInventory.key, Crashed.key  # the summary of a trace repeats such a key
+    return [finding for finding in findings if finding.key in keys]
 
 
 def _stale_reasons(cluster: Cluster, name: DatabaseName) -> Iterator[str]:

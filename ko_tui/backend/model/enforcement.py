@@ -11,11 +11,11 @@ from ko_tui.backend.access.guard.tables import POLICY_TEST
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.access.source import CLUSTER_ROLE_BINDINGS, PODS, Cancel, NotInProfileError
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import permission_fact
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import ClusterError
 from ko_tui.texts.i18n import N_, tr
 
@@ -23,6 +23,24 @@ TEST_SECONDS = 8
 INSTALL = N_(
     "Ask an administrator to add this user to the profile's group, and to complete both steps of: {command}"
 )
+
+
+class NoPolicy(Fault, frozen=True):
+    key = "preflight.no_policy"
+    severity = Severity.CRITICAL
+    title = N_("Read-only access is not enforced: this user can run commands as root on the nodes.")
+    advice = INSTALL
+    not_in_facts = ("command",)
+    command: str
+
+
+class OutdatedPolicy(Fault, frozen=True):
+    key = "preflight.outdated_policy"
+    title = N_("The admission policy is from another version of ko-tui.")
+    impact = N_("It may refuse reads that the checks need, or admit more than they do.")
+    advice = N_("Ask an administrator to complete both steps again, with the same profile: {command}")
+    not_in_facts = ("command",)
+    command: str
 
 
 class Enforcement(Struct, frozen=True):
@@ -42,25 +60,8 @@ def check_enforcement(cluster: Cluster, cancel: Cancel | None) -> list[Enforceme
 def policy_findings(tests: Sequence[Enforcement], command: str) -> list[Finding]:
     """Return a finding if the policy is missing or outdated. ``command`` prints the current one."""
     if any(test.enforced is False for test in tests):
-        title = tr("Read-only access is not enforced: this user can run commands as root on the nodes.")
-        return [
-            untyped_finding(
-                Severity.CRITICAL, "preflight.no_policy", title, next_step=tr(INSTALL, command=command)
-            )
-        ]
-    if any(test.is_outdated for test in tests):
-        outdated = untyped_finding(
-            Severity.WARNING,
-            "preflight.outdated_policy",
-            tr("The admission policy is from another version of ko-tui."),
-            effect=tr("It may refuse reads that the checks need, or admit more than they do."),
-            next_step=tr(
-                "Ask an administrator to complete both steps again, with the same profile: {command}",
-                command=command,
-            ),
-        )
-        return [outdated]
-    return []
+        return [Finding.of(NoPolicy(command))]
+    return [Finding.of(OutdatedPolicy(command))] if any(test.is_outdated for test in tests) else []
 
 
 @permission_fact

@@ -2,21 +2,21 @@
 
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from typing import Self
 
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.inventory import Inventory, describe_incomplete
 from ko_tui.backend.access.source import NotFoundError
-from ko_tui.backend.model.finding import Detail, Finding, caused_by, plain_facts
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Detail, Finding, NotRead, caused_by, plain_facts
 from ko_tui.backend.model.problem import DaemonProblem, LoggedError, Problem
 from ko_tui.backend.model.severity import SEVERITY_OF, Severity
 from ko_tui.backend.model.unread import SkippedError, UnreadError, omitted_by_strict_mode
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.ovn.effects import Effect
-from ko_tui.texts.i18n import english, join, tr
+from ko_tui.texts.i18n import N_, english, join, tr
 
-OMITTED = "read.omitted"
 MAX_NAMES = 10  # objects that one finding lists
 MAX_LOGS = 2  # that one finding quotes
 
@@ -163,12 +163,38 @@ def is_up_to_guest(finding: Finding) -> bool:
     return bool(finding.facts.get(UP_TO_GUEST))
 
 
+class SourceUnread(NotRead, frozen=True):
+    """``name`` is the source of a fact, with its ``node`` if it has one."""
+
+    title = N_("{name} could not be read: {why}")
+    name: str
+    node: str
+    why: str
+    advice: str
+
+    @classmethod
+    def of(cls, error: UnreadError) -> Self:
+        name = (
+            tr("{name} ({node})", name=tr(error.source), node=error.node) if error.node else tr(error.source)
+        )
+        return cls(name, error.node, error.reason, error.advice)
+
+    def facts(self) -> dict[str, object]:
+        return {"name": english(self.name), "node": self.node}
+
+
 def unread_finding(error: UnreadError) -> Finding:
     """Return the finding that a fact could not be read."""
-    name = tr("{name} ({node})", name=tr(error.source), node=error.node) if error.node else tr(error.source)
-    title = tr("{name} could not be read: {why}", name=name, why=error.reason)
-    facts = {"name": english(name), "node": error.node}
-    return untyped_finding(Severity.UNKNOWN, "unread", title, next_step=error.advice, facts=facts)
+    return Finding.of(SourceUnread.of(error))
+
+
+class Omitted(Fault, frozen=True):
+    """The sources that a snapshot or the mode leaves out, and why."""
+
+    key = "read.omitted"
+    severity = Severity.SKIPPED
+    title: str
+    evidence: str
 
 
 def omitted_finding(errors: Iterable[UnreadError]) -> Finding | None:
@@ -177,9 +203,7 @@ def omitted_finding(errors: Iterable[UnreadError]) -> Finding | None:
     if not reasons:
         return None
     names = join(", ", map(tr, sorted(reasons)))
-    return untyped_finding(
-        Severity.SKIPPED, OMITTED, names, join(" ", sorted(set(reasons.values()), key=english))
-    )
+    return Finding.of(Omitted(names, join(" ", sorted(set(reasons.values()), key=english))))
 
 
 def omission_reason(error: UnreadError) -> str:
@@ -192,9 +216,11 @@ def omission_reason(error: UnreadError) -> str:
 def add_unread(findings: list[Finding], error: UnreadError) -> None:
     """Add the finding of a failed read, once for each source. What was skipped or not saved gets none."""
     if not isinstance(error, SkippedError) and not error.is_not_saved:
-        finding = unread_finding(error)
-        if all((other.key, other.facts) != (finding.key, finding.facts) for other in findings):
-            findings.append(finding)
+        fault = SourceUnread.of(error)
+        if not any(
+            isinstance(each.fault, SourceUnread) and each.fault.name == fault.name for each in findings
+        ):
+            findings.append(Finding.of(fault))
 
 
 @contextmanager
@@ -227,8 +253,14 @@ def join_first(texts: Sequence[str], separator: str = "; ") -> str:
     return f"{joined} ..." if len(texts) > MAX_NAMES else joined
 
 
+class IncompleteInventory(Fault, frozen=True):
+    """Some endpoints could not be listed."""
+
+    key = "inventory.incomplete"
+    severity = Severity.UNKNOWN
+    title: str
+
+
 def inventory_findings(inventory: Inventory) -> list[Finding]:
     """Return a finding if endpoints are missing, since their connections are then not tested."""
-    if inventory.complete:
-        return []
-    return [untyped_finding(Severity.UNKNOWN, "inventory.incomplete", describe_incomplete(inventory))]
+    return [] if inventory.complete else [Finding.of(IncompleteInventory(describe_incomplete(inventory)))]

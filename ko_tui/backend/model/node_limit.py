@@ -12,14 +12,28 @@ from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.budget import MAX_POD_EXECS, Budget, choose_pods
 from ko_tui.backend.model.current import using_model
 from ko_tui.backend.model.facts.chassis import read_chassis
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join, tr
 
 MAX_NODES = 5  # each takes one exec, and more for its pods and its routes
+
+
+class NodesLeftOut(Fault, frozen=True):
+    key = "nodes.left_out"
+    severity = Severity.SKIPPED
+    title = N_("Open vSwitch was not queried on {left:,} of {total:,} nodes.")
+    impact = N_("A stopped daemon or an interface that is down there does not show in the result.")
+    left: int
+    total: int
+    nodes: list[str]
+
+    @property
+    def advice(self) -> str:
+        return tr("To query every node: {command}", command=own_command("status", "--all-nodes"))
 
 
 class NodeLimit:
@@ -80,16 +94,7 @@ class NodeLimit:
     def findings(self) -> list[Finding]:
         """The finding that some nodes were not queried, if that is so."""
         nodes = self.left_out
-        if not nodes:
-            return []
-        facts = {"left": len(nodes), "total": len(self._offered), "nodes": nodes}
-        title = tr("Open vSwitch was not queried on {left:,} of {total:,} nodes.", **facts)
-        effect = tr("A stopped daemon or an interface that is down there does not show in the result.")
-        advice = tr(
-            "To query every node: {command}",
-            command=own_command("status", "--all-nodes"),
-        )
-        return [untyped_finding(Severity.SKIPPED, "nodes.left_out", title, "", effect, advice, facts=facts)]
+        return [Finding.of(NodesLeftOut(len(nodes), len(self._offered), nodes))] if nodes else []
 
     @property
     def notes(self) -> list[str]:

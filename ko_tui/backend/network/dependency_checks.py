@@ -101,8 +101,8 @@ def _concerns(
     if it is a critical problem of the control plane.
     """
     objects = set(problem.objects(model))
-    named = ("Node", problem.facts().get("node")), ("Subnet", problem.facts().get("subnet"))
-    if any(key in named for key in own) and problem.severity is not Severity.INFO:
+    named = ("Node", problem.node), ("Subnet", problem.subnet)
+    if any(name and (kind, name) in own for kind, name in named) and problem.severity is not Severity.INFO:
         return True
     if not objects.isdisjoint(own) or (
         problem.severity is Severity.CRITICAL and objects.intersection(SHARED_COMPONENTS)

@@ -3,7 +3,7 @@
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 
-from ko_tui.backend.commands.explain.destinations import DESTINATION
+from ko_tui.backend.commands.explain.destinations import Destination
 from ko_tui.backend.commands.explain.openflow import (
     ExplainedDatapathDump,
     ExplainedDump,
@@ -11,7 +11,7 @@ from ko_tui.backend.commands.explain.openflow import (
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection
 from ko_tui.backend.commands.explain.switch_trace import ExplainedSwitchTrace
-from ko_tui.backend.commands.explain.text import DISAGREEMENT, SKIPPED
+from ko_tui.backend.commands.explain.text import Disagreement, Skipped
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import object_tokens, owner_label
 from ko_tui.ovn.explain.outputs.model import ExplainedState
@@ -54,7 +54,7 @@ def explanation_lines(result: ExplainResult, width: int) -> list[Line]:
 
 def skipped_notes(result: ExplainResult) -> list[str]:
     """Return a sentence for each part of the text that could not be read, then what to do."""
-    skipped = [finding for finding in result.findings if finding.key == SKIPPED]
+    skipped = [finding for finding in result.findings if isinstance(finding.fault, Skipped)]
     steps = dict.fromkeys(finding.next_step for finding in skipped if finding.next_step)
     if steps and not result.sections:  # only listings
         return list(steps)
@@ -64,7 +64,7 @@ def skipped_notes(result: ExplainResult) -> list[str]:
 def section_lines(result: ExplainResult, width: int, *, everything: bool = False) -> Iterator[Line]:
     """Yield each output for ``width`` cells. ``everything`` adds paths, actions, and the purposes of tables."""
     for finding in result.findings:
-        if finding.key == DESTINATION:
+        if isinstance(finding.fault, Destination):
             yield from text_lines(finding.title, tone="strong")
             yield from text_lines(finding.next_step)
     if len(result.sections) == 1 and not result.sections[0].file:
@@ -92,7 +92,7 @@ def _overview_lines(result: ExplainResult) -> list[Line]:
                 " ko-tui explain A --compare B"
             )
         )
-    disagreements = [finding.title for finding in result.findings if finding.key == DISAGREEMENT]
+    disagreements = [finding.title for finding in result.findings if isinstance(finding.fault, Disagreement)]
     lines += text_lines(*disagreements, tone="bad", indent=f"{glyphs().warn} ")
     return lines + list(_verdict_list(result))
 

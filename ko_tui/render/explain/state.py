@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from msgspec import UNSET
 
-from ko_tui.backend.commands.explain.log_bundle import FIRST_FAILURE
+from ko_tui.backend.commands.explain.log_bundle import FirstFailure
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.ovn.explain.outputs.model import ExplainedState
 from ko_tui.render.glyphs import glyphs
@@ -33,14 +33,15 @@ def archive_lines(result: ExplainResult) -> Iterator[Line]:
     """Yield the first failure of an archive, what could not be read, and the problems of each log."""
     logs = {} if result.logs is UNSET else result.logs
     for finding in result.findings:
-        if finding.key == FIRST_FAILURE:
+        if isinstance(finding.fault, FirstFailure):
             yield [(visible(finding.title), "strong")]
             yield from text_lines(*filter(None, (finding.effect, finding.next_step)), indent="    ")
     if not result.ok:
         yield from text_lines(tr("No log lines found."))
     elif not logs:
         yield from text_lines(tr("No log has an unresolved warning or error."))
-    yield from text_lines(*(note.title for note in result.findings if note.key != FIRST_FAILURE), tone="warn")
+    notes = (note.title for note in result.findings if not isinstance(note.fault, FirstFailure))
+    yield from text_lines(*notes, tone="warn")
     for name, state in logs.items():
         yield [(f"=== {visible(name)}", "head")]
         yield from state_lines(state)

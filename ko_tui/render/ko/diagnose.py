@@ -8,9 +8,10 @@ from ko_tui.render.finding import not_checked_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, cut, spaced, text_lines
 from ko_tui.render.page import Page
-from ko_tui.render.report import ALWAYS_SHOWN, render_report, report_heading, report_lines
+from ko_tui.render.report import render_report, report_heading, report_lines
 from ko_tui.texts.i18n import join, tr
 from ko_tui.util.escaping import one_line
+lazy from ko_tui.backend.commands.ko.diagnose.checks import SubnetSummary
 lazy from ko_tui.backend.commands.ko.diagnose.query import Diagnose
 lazy from ko_tui.backend.commands.report_result import ReportResult
 
@@ -23,8 +24,8 @@ def render_diagnosis(result: ReportResult, query: Diagnose, page: Page) -> list[
     width = page.text_width
     in_full: list[Finding] = []
     notes: dict[str, list[Finding]] = {}
-    for check in causes_first(result.checks, lambda check: (check.key, check.object)):
-        if check.severity not in (Severity.OK, *NOTES) or check.key in ALWAYS_SHOWN:
+    for check in causes_first(result.checks, lambda check: (check.fault.category, check.object)):
+        if check.severity not in (Severity.OK, *NOTES) or isinstance(check.fault, SubnetSummary):
             in_full.append(check)
         elif check.severity is Severity.INFO:
             notes.setdefault(check.title, []).append(check)

@@ -9,6 +9,7 @@ from textual.widget import Widget
 from ko_tui.backend.access.cluster.background import background_work
 from ko_tui.backend.commands.drops.counters import DropReport, RuleDrops
 from ko_tui.backend.commands.drops.details import trace_form_line
+from ko_tui.backend.commands.drops.faults import KernelUnread, NodesWaiting
 from ko_tui.backend.commands.drops.query import Drops, DropsResult
 from ko_tui.backend.commands.query import Result, to_json
 from ko_tui.render.columns import Column, node_column
@@ -167,7 +168,9 @@ class DropsScreen(DetailsScreen[RuleDrops]):
             )
         elif report.rules_error:
             self.notices.warn(tr("Rules and objects are not shown: {why}", why=report.rules_error))
-        elif is_first and (unread := [finding for finding in report.unread if "tools" in finding.facts]):
+        elif is_first and (
+            unread := [each for each in report.unread if isinstance(each.fault, KernelUnread)]
+        ):
             self.notices.warn(unread[0].title)
         elif is_first and not self._selected and (summary := top_rule(self.table.rows)):
             self.notices.show(summary)
@@ -275,7 +278,7 @@ def _open_flow(screen: BaseScreen, drop: RuleDrops) -> None:
 
 def _is_unknown(result: DropsResult) -> bool:
     """Return whether drops may have been missed. Nodes that only wait for their turn have a fact of their own."""
-    return result.ok is None and any(finding.key != "drops.left_out" for finding in result.findings)
+    return result.ok is None and not all(isinstance(each.fault, NodesWaiting) for each in result.findings)
 
 
 def _empty_text(drops: DropReport) -> str:

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.commands.explain.text import SKIPPED, explain_text
+from ko_tui.backend.commands.explain.text import Skipped, explain_text
 from ko_tui.cli.entry import main
 from tests.support.folders import FIXTURES
 from tests.support.wrapping import wrapped
@@ -38,4 +38,4 @@ def test_a_trace_beside_a_listing_keeps_its_verdict(path: Path) -> None:
     (alone,) = explain_text(TRACE).sections
     result = explain_text(f"{TRACE}\n{path.read_text()}")
     assert [section.headline for section in result.sections] == [alone.headline]
-    assert {finding.key for finding in result.findings} == {SKIPPED}
+    assert {finding.key for finding in result.findings} == {Skipped.key}

@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from ko_tui.backend.commands.explain.inputs import explain_path
-from ko_tui.backend.commands.explain.log_bundle import FIRST_FAILURE
+from ko_tui.backend.commands.explain.log_bundle import FirstFailure
 from ko_tui.cli.entry import main
 from ko_tui.errors import UsageError
 from ko_tui.util.input_files import MAX_HEADER_BYTES
@@ -43,7 +43,7 @@ def test_the_first_failure_of_all_files_is_on_top(
 ) -> None:
     path = shutil.make_archive(str(folder), form, folder) if form else str(folder)
     findings = explain_path(Path(path)).findings
-    assert [item.facts["message"] for item in findings if item.key == FIRST_FAILURE] == [
+    assert [item.facts["message"] for item in findings if item.key == FirstFailure.key] == [
         "no_free_address",
         "slow",
     ]
@@ -56,7 +56,7 @@ def test_a_truncated_log_is_read_up_to_the_damage(tmp_path: Path) -> None:
     path = tmp_path / "ovn-controller.log.1.gz"
     path.write_bytes(gzip.compress(NO_ENCAP * 50)[:-10])
     assert [finding.key for finding in explain_path(path).findings] == [
-        FIRST_FAILURE,
+        FirstFailure.key,
         "explain.skipped",
     ]
 
@@ -167,4 +167,4 @@ def test_the_logs_before_the_damage_of_an_archive_are_read(tmp_path: Path) -> No
 
 def test_a_log_that_starts_with_zeros_is_read(tmp_path: Path) -> None:
     (tmp_path / "a.log").write_bytes(bytes(5_000_000) + NO_ENCAP)
-    assert [finding.key for finding in explain_path(tmp_path).findings] == [FIRST_FAILURE]
+    assert [finding.key for finding in explain_path(tmp_path).findings] == [FirstFailure.key]

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.commands.explain.inputs import explain_path
-from ko_tui.backend.commands.explain.text import SKIPPED, explain_text
+from ko_tui.backend.commands.explain.text import Skipped, explain_text
 from ko_tui.render.explain.sections import explanation_lines, skipped_notes
 from ko_tui.render.lines import plain
 from tests.support.folders import FIXTURES
@@ -77,7 +77,7 @@ HEALTHY_LOG = "I0101 10:00:00.000000 7 controller.go:9] Started workers\n"
 def test_an_unsupported_output_is_reported(kind: str, above: str, below: str) -> None:
     text = above + UNSUPPORTED[kind] + below
     result = explain_text(text)
-    assert [(finding.key, finding.facts["kind"]) for finding in result.findings] == [(SKIPPED, kind)]
+    assert [(finding.key, finding.facts["kind"]) for finding in result.findings] == [(Skipped.key, kind)]
     assert len(result.sections) == bool(above or below)
     assert "ko-tui status" in skipped_notes(result)[-1]
 
@@ -86,5 +86,5 @@ def test_unsupported_outputs_in_a_log_bundle_are_reported(tmp_path: Path) -> Non
     for name, text in {**UNSUPPORTED, "controller": HEALTHY_LOG}.items():
         (tmp_path / f"{name}.log").write_text(text)
     (finding,) = explain_path(tmp_path).findings
-    assert finding.key == SKIPPED
+    assert finding.key == Skipped.key
     assert str(len(UNSUPPORTED)) in finding.title and "ko-tui status" in finding.title

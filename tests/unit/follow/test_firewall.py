@@ -11,9 +11,10 @@ import pytest
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.source import Cancel, PodRef, ProgramStartError
 from ko_tui.backend.commands.follow import counter_growth
+from ko_tui.backend.commands.follow.faults import FailedRead, NoNft
 from ko_tui.backend.commands.follow.kernel_counters import READ_COUNTERS
-from ko_tui.backend.commands.follow.kernel_drops import NO_NFT, KernelDrops
-from ko_tui.backend.commands.follow.model import FAILED_READ, CapturePoint
+from ko_tui.backend.commands.follow.kernel_drops import KernelDrops
+from ko_tui.backend.commands.follow.model import CapturePoint
 from ko_tui.backend.commands.follow.tunnel.causes import _check_nat
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.finding import Finding
@@ -89,7 +90,7 @@ def test_a_last_rule_that_rejects_other_traffic_is_not_the_cause() -> None:
 
 
 def test_a_counter_whose_first_read_failed_is_not_a_cause() -> None:
-    assert diagnose(table(UNKNOWN_MATCH, 300), fails_first=True) == (None, {FAILED_READ, NO_NFT})
+    assert diagnose(table(UNKNOWN_MATCH, 300), fails_first=True) == (None, {FailedRead.key, NoNft.key})
 
 
 @pytest.mark.sample(cases=2)

@@ -15,16 +15,67 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PODS, Cancel
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok
 from ko_tui.backend.model.enforcement import INSTALL, Enforcement, check_enforcement, policy_findings
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.untested import check_switches
 from ko_tui.errors import KoError
-from ko_tui.texts.i18n import abbreviate, tr
+from ko_tui.texts.i18n import N_, abbreviate, tr
+
+
+class SavedCluster(Fault, frozen=True):
+    key = "preflight.unknown"
+    severity = Severity.UNKNOWN
+    title = N_("A saved cluster has no permissions to check.")
+    advice = N_("Open the live cluster.")
+
+
+class UnknownPermissions(Fault, frozen=True):
+    key = "preflight.unknown"
+    severity = Severity.UNKNOWN
+    title = N_("Permissions that could not be checked: {names}")
+    permissions: list[str]
+
+    @property
+    def names(self) -> str:
+        return ", ".join(self.permissions)
+
+
+class MissingPermissions(UnknownPermissions, frozen=True):
+    key = "preflight.denied"
+    severity = Severity.CRITICAL
+    title = N_("Some checks cannot run. Missing permissions: {names}")
+    advice = INSTALL
+    not_in_facts = ("command",)
+    command: str
+
+
+class UnknownPolicy(Fault, frozen=True):
+    key = "preflight.policy_unknown"
+    severity = Severity.UNKNOWN
+    title = N_("Not checked: whether the cluster limits this user to read-only commands.")
+
+
+class NoRootContainer(Fault, frozen=True):
+    key = "preflight.no_root"
+    severity = Severity.CRITICAL
+    not_in_facts = ("reason",)
+    nodes: list[str]
+    reason: str
+    advice: str
+
+    @property
+    def title(self) -> str:
+        nodes = abbreviate(self.nodes, 3)
+        return tr(
+            "Cannot read firewalls, enter pods or capture on {nodes}: {reason}",
+            nodes=nodes,
+            reason=self.reason,
+        )
 
 
 class PermissionRow(Struct, frozen=True):
@@ -66,10 +117,7 @@ class Preflight(Query[PreflightResult], frozen=True):
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PreflightResult:
         info = cluster.info
         if not cluster.live:
-            title = tr("A saved cluster has no permissions to check.")
-            saved = untyped_finding(
-                Severity.UNKNOWN, "preflight.unknown", title, next_step=tr("Open the live cluster.")
-            )
+            saved = Finding.of(SavedCluster())
             return PreflightResult(info.label, info.user, "", (), "", "", ok=None, findings=[saved])
         try:
             namespace = cluster.namespace
@@ -113,25 +161,15 @@ def _needs_policy(checks: Sequence[PermissionCheck]) -> bool:
 
 def _policy_findings(tests: Sequence[Enforcement], command: str) -> list[Finding]:
     findings = policy_findings(tests, command)
-    if findings or all(test.enforced for test in tests):
-        return findings
-    title = tr("Not checked: whether the cluster limits this user to read-only commands.")
-    return [untyped_finding(Severity.UNKNOWN, "preflight.policy_unknown", title)]
+    return findings if findings or all(test.enforced for test in tests) else [Finding.of(UnknownPolicy())]
 
 
 def _findings(rows: Sequence[PermissionRow], command: str) -> Iterator[Finding]:
     """Yield the permissions for reading that are denied, and those that could not be checked."""
     if denied := [row.permission for row in rows if row.needed and row.allowed is False]:
-        yield untyped_finding(
-            Severity.CRITICAL,
-            "preflight.denied",
-            tr("Some checks cannot run. Missing permissions: {names}", names=", ".join(denied)),
-            next_step=tr(INSTALL, command=command),
-            facts={"permissions": denied},
-        )
+        yield Finding.of(MissingPermissions(denied, command))
     if unknown := [row.permission for row in rows if row.needed and row.allowed is None]:
-        title = tr("Permissions that could not be checked: {names}", names=", ".join(unknown))
-        yield untyped_finding(Severity.UNKNOWN, "preflight.unknown", title, facts={"permissions": unknown})
+        yield Finding.of(UnknownPermissions(unknown))
 
 
 def _unreadable_nodes(cluster: Cluster) -> list[Finding]:
@@ -148,16 +186,7 @@ def _unreadable_nodes(cluster: Cluster) -> list[Finding]:
         return []
     nodes = sorted(errors)
     first = errors[nodes[0]]
-    title = tr(
-        "Cannot read firewalls, enter pods or capture on {nodes}: {reason}",
-        nodes=abbreviate(nodes, 3),
-        reason=first.what,
-    )
-    return [
-        untyped_finding(
-            Severity.CRITICAL, "preflight.no_root", title, next_step=first.next_step, facts={"nodes": nodes}
-        )
-    ]
+    return [Finding.of(NoRootContainer(nodes, first.what, first.next_step))]
 
 
 def _untested(cluster: Cluster) -> list[Finding]:

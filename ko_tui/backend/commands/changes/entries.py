@@ -5,11 +5,11 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from ko_tui.backend.model.database_log.log import DatabaseLog
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.explain.changes.northbound import ObjectChange
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 from ko_tui.util.escaping import utc_time
 
 
@@ -27,12 +27,16 @@ class ChangeEntry(Struct, frozen=True):
     maybe_uncommitted: bool  # it follows the last commit in a database file, and may never have taken effect
 
 
+class UnverifiedHistory(Fault, frozen=True):
+    key = "history.unverified"
+    severity = Severity.UNKNOWN
+    title = N_("The history could not be compared with the database: it may be incomplete.")
+    about: str
+
+
 def log_findings(log: DatabaseLog) -> list[Finding]:
     """Return a finding if a log could not be compared with its database."""
-    if not log.unverified:
-        return []
-    title = tr("The history could not be compared with the database: it may be incomplete.")
-    return [untyped_finding(Severity.UNKNOWN, "history.unverified", title, object=log.pod)]
+    return [Finding.of(UnverifiedHistory(log.pod))] if log.unverified else []
 
 
 def change_entry(change: ObjectChange) -> ChangeEntry:

@@ -18,17 +18,22 @@ from ko_tui.backend.commands.query import (
 from ko_tui.backend.model.database_log.changes import changes_since, in_namespace
 from ko_tui.backend.model.database_log.log import DatabaseLog
 from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.fault import Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.names.printed_names import unshortened_key
 from ko_tui.backend.model.names.syntax import from_dns_name, parse_resource
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.explain.changes.northbound import ChangeSet
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.arguments import OUTPUT
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.short_names import is_shortened
+
+
+class Changed(Note, frozen=True):
+    key = "history.changed"
+    title = N_("Changes found: {count:,}")
+    count: int
 
 
 class ChangesResult(Result, frozen=True):
@@ -84,6 +89,7 @@ class Changes(Query[ChangesResult], frozen=True):
             changes = replace(changes, listed=in_namespace(changes.listed, namespace))
             if self.object and not changes.listed:
                 _check_name(cluster, self.object, frontend)
+        changed = [Finding.of(Changed(len(changes.listed)))] if changes.listed else []
         return ChangesResult(
             since=utc_time(log.history.since),
             pod=log.pod,
@@ -94,7 +100,7 @@ class Changes(Query[ChangesResult], frozen=True):
             log=log,
             now=cluster_now(cluster),
             ok=not changes.listed,
-            findings=[*_change_findings(changes), *log_findings(log)],
+            findings=[*changed, *log_findings(log)],
         )
 
 
@@ -104,9 +110,3 @@ def _check_name(cluster: Cluster, text: str, frontend: Frontend) -> None:
         find_endpoint(cluster, text, cluster.default_namespace)
     else:
         frontend.note(tr("no change matches {name!r}. To list all changes, omit the name.", name=text))
-
-
-def _change_findings(changes: ChangeSet) -> list[Finding]:
-    count = len(changes.listed)
-    title = tr("Changes found: {count:,}", count=count)
-    return [untyped_finding(Severity.INFO, "history.changed", title, facts={"count": count})] if count else []

@@ -14,6 +14,14 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.all_nodes import NODES_READ, NotStartedError, map_parallel
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, NotInSnapshotError, SnapshotError
+from ko_tui.backend.commands.drops.faults import (
+    CountersReset,
+    KernelUnread,
+    MissedDrops,
+    NodesWaiting,
+    NodeUnread,
+    RulesUnread,
+)
 from ko_tui.backend.commands.drops.rules import ROUTINE_REASONS, RuleResolver
 from ko_tui.backend.model.facts import kernel_counters
 from ko_tui.backend.model.facts.drop_counters import (
@@ -23,10 +31,8 @@ from ko_tui.backend.model.facts.drop_counters import (
     read_node,
 )
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.findings import finding_of, join_first
+from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.flows.openflow import ovs_nodes
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import device_problem
 from ko_tui.errors import KoError
@@ -155,52 +161,25 @@ class DropReport(Struct, frozen=True):
     @property
     def unread(self) -> list[Finding]:
         """A finding for each node that could not be read, and for each other reason why drops may be missing."""
-        findings = [
-            untyped_finding(
-                Severity.UNKNOWN,
-                "drops.node_unread",
-                tr("{node} was not read: {why}", node=node, why=why),
-                object=node,
-            )
-            for node, why in self.failed.items()
-        ]
+        faults: list[MissedDrops] = [NodeUnread(node, why) for node, why in self.failed.items()]
         if self.left_out:
-            names = join_first(self.left_out, ", ")
-            facts = {"left": len(self.left_out), "nodes": self.left_out}
-            title = tr("Nodes not read this time ({left:,}): {names}", names=names, **facts)
-            advice = tr("To read others: ko-tui drops --node NAME, or --all-nodes")
-            findings.append(
-                untyped_finding(Severity.UNKNOWN, "drops.left_out", title, next_step=advice, facts=facts)
-            )
+            faults.append(NodesWaiting(len(self.left_out), self.left_out))
         if rules := sorted({row.owner_label or row.where for row in self.reset}):
-            title = tr("Drops may be missing: counters were reset for {rules}", rules=join_first(rules, ", "))
-            findings.append(untyped_finding(Severity.UNKNOWN, "drops.reset", title, facts={"rules": rules}))
+            faults.append(CountersReset(rules))
         if self.rules_error:
-            title = tr("Rules and objects are not shown: {why}", why=self.rules_error)
-            findings.append(untyped_finding(Severity.UNKNOWN, "drops.rules_unread", title))
+            faults.append(RulesUnread(self.rules_error))
         if failed := {
-            node: tools for node, counters in self.node_counters.items() if (tools := counters.failed_tools)
+            node: tools for node, each in self.node_counters.items() if (tools := each.failed_tools)
         }:
-            findings.append(_failed_tools(failed))
-        return findings
+            faults.append(
+                KernelUnread(sorted({tool for each in failed.values() for tool in each}), sorted(failed))
+            )
+        return list(map(Finding.of, faults))
 
     @property
     def has_only_flows(self) -> bool:
         """Whether the counters of datapath and kernel are missing, as in strict mode and in a snapshot."""
         return any(counters.failed_tools is None for counters in self.node_counters.values())
-
-
-def _failed_tools(by_node: Mapping[str, Sequence[str]]) -> Finding:
-    tools = sorted({tool for tools in by_node.values() for tool in tools})
-    nodes = sorted(by_node)
-    title = tr(
-        "Not checked: the kernel's counters of {tools} on {nodes}",
-        tools=", ".join(tools),
-        nodes=join_first(nodes, ", "),
-    )
-    return untyped_finding(
-        Severity.UNKNOWN, "drops.kernel_unread", title, facts={"tools": tools, "nodes": nodes}
-    )
 
 
 def read_drop_counters(

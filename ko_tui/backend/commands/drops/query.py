@@ -15,13 +15,12 @@ from ko_tui.backend.commands.drops.counters import (
     add_reports,
     read_drop_counters,
 )
+from ko_tui.backend.commands.drops.faults import DropsFound
 from ko_tui.backend.commands.query import Frontend, Live, Need, Query, Result, option
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.name_suggestions import require_node
 from ko_tui.backend.model.names.printed_names import whole_name
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now, to_record
@@ -50,6 +49,7 @@ class DropsResult(Result, frozen=True):
     @classmethod
     def of(cls, report: DropReport) -> DropsResult:
         """Return the result for one reading of the counters."""
+        found = [Finding.of(DropsFound(report.dropped))] if report.dropped else []
         return cls(
             taken_at=utc_time(to_record(report.taken_at)),
             seconds=None if report.seconds is None else round(report.seconds, 1),
@@ -62,7 +62,7 @@ class DropsResult(Result, frozen=True):
             drops=report.rows,
             report=report,
             ok=_no_drops(has_drops=bool(report.dropped or report.faults), is_incomplete=bool(report.unread)),
-            findings=[*report.faults, *_drop_findings(report.dropped), *report.unread],
+            findings=[*report.faults, *found, *report.unread],
         )
 
 
@@ -150,11 +150,6 @@ class Drops(Query[DropsResult], frozen=True):
                 report = newer
                 frontend.update(DropsResult.of(report))
         return report
-
-
-def _drop_findings(count: int) -> list[Finding]:
-    title = tr("Dropped packets: {count:,}", count=count)
-    return [untyped_finding(Severity.WARNING, "drops.found", title, facts={"count": count})] if count else []
 
 
 def _no_drops(*, has_drops: bool, is_incomplete: bool) -> bool | None:

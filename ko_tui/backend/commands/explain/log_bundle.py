@@ -7,10 +7,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.source import Cancel, ExecCancelledError
 from ko_tui.backend.commands.explain.result import ExplainResult
-from ko_tui.backend.commands.explain.text import LONG_LOG, SKIPPED, split_outputs
+from ko_tui.backend.commands.explain.text import LONG_LOG, Skipped, split_outputs
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.logs.messages import LogMessage, parse_messages, seconds_of
 from ko_tui.ovn.explain.logs.summary import explain_messages
@@ -24,7 +24,6 @@ from ko_tui.util.input_files import InputFile
 from ko_tui.util.input_limits import TEXT_BYTES, InputError, check_size
 from ko_tui.util.regex import regex
 
-FIRST_FAILURE = "explain.first_failure"
 MAX_PROBLEMS = 20  # that are kept of one file
 _YEAR = 12 * 31 * 24 * 3600  # as seconds_of counts
 _SAMPLE = 100_000  # characters that show whether a text is a log
@@ -34,11 +33,37 @@ _TEXT_NAME = regex(
 )
 _NODE_STATE = regex(r"(?:^|/)linux/(?!dmesg)[^/]*$")
 _DATED = regex(r"\d{4}-")
-_TITLES = {"bad": N_("First failure: {where}"), "warn": N_("First warning: {where}")}
+_REPORTED = ("bad", "warn")  # the weights whose first message is kept
 
 _Located = tuple[str, LogMessage]  # with the name of its file
 _Firsts = dict[tuple[str, Wait], LogMessage]  # by weight; each pending startup wait is kept separately
 ExplainText = Callable[[str], ExplainResult]
+
+
+class FirstFailure(Fault, frozen=True):
+    key = "explain.first_failure"
+    severity = Severity.CRITICAL
+    title = N_("First failure: {where}")
+    file: str
+    time: str
+    message: str
+    impact: str
+    advice: str
+
+    @property
+    def where(self) -> str:
+        return f"{self.time} {self.file}".strip()
+
+
+class FirstWarning(FirstFailure, frozen=True):
+    severity = Severity.WARNING
+    title = N_("First warning: {where}")
+
+
+class SkippedFiles(Skipped, frozen=True):
+    """Files could not be read, or their order is in doubt."""
+
+    title: str
 
 
 def read_parts(file: InputFile, cancel: Cancel) -> Iterator[str]:
@@ -110,7 +135,7 @@ class Bundle:
             self._add_text(file, name)
         firsts: _Firsts = {}
         state = explain_messages(self._messages(file, firsts))
-        self._firsts += [(name, message) for message in firsts.values() if message.weight in _TITLES]
+        self._firsts += [(name, message) for message in firsts.values() if message.weight in _REPORTED]
         if has_output:
             return True
         if state.problems:
@@ -138,7 +163,7 @@ class Bundle:
             pending = set(waits.pending)
             slot = message.weight, waits.read(message.key, message.text)
             for ended in pending.difference(waits.pending):
-                for weight in _TITLES:
+                for weight in _REPORTED:
                     firsts.pop((weight, ended), None)
             if slot not in firsts or (time and not firsts[slot].first):
                 firsts[slot] = replace(message, first=time, objects={})
@@ -146,7 +171,7 @@ class Bundle:
 
     def _result(self) -> ExplainResult:
         notes = dict.fromkeys((*self._notes, *self._limits()))
-        skipped = [untyped_finding(Severity.UNKNOWN, SKIPPED, note) for note in notes]
+        skipped = [Finding.of(SkippedFiles(note)) for note in notes]
         texts = self._joined_texts()
         if self._texts and not self._has_log:
             return replace(texts, findings=[*texts.findings, *skipped])
@@ -206,11 +231,5 @@ def _seconds(time: str) -> int:
 
 def _finding(located: _Located) -> Finding:
     name, message = located
-    return untyped_finding(
-        Severity.CRITICAL if message.weight == "bad" else Severity.WARNING,
-        FIRST_FAILURE,
-        tr(_TITLES[message.weight], where=f"{message.first} {name}".strip()),
-        effect=message.meaning,
-        next_step=message.next_step,
-        facts={"file": name, "time": message.first, "message": message.key},
-    )
+    fault = FirstFailure if message.weight == "bad" else FirstWarning
+    return Finding.of(fault(name, message.first, message.key, message.meaning, message.next_step))

@@ -5,9 +5,8 @@ from collections.abc import Sequence
 from msgspec import UNSET
 
 from ko_tui.backend.commands.explain.result import ExplainResult, FlowOrigin, TableExample
+from ko_tui.backend.model.fault import Note
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.explain.demo_flows import demo_survey
 from ko_tui.ovn.explain.derived_terms import with_register_use, with_table_use
@@ -20,11 +19,18 @@ from ko_tui.ovn.explain.pipeline_tables import list_pipeline
 from ko_tui.ovn.explain.releases import PIPELINES
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.versions import OvnVersion
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 lazy from ko_tui.backend.access.cluster.connection import Cluster
 lazy from ko_tui.backend.model.flows.pipeline import datapath_names
 lazy from ko_tui.backend.model.flows.survey import flow_survey
 lazy from ko_tui.backend.model.unread import UnreadError
+
+
+class FlowsUnread(Note, frozen=True):
+    key = "explain.flows_unread"
+    title = N_("The flows of this cluster were not read. {reason}")
+    not_in_facts = ("reason",)
+    reason: str
 
 
 def explain_terms(
@@ -91,9 +97,7 @@ def _survey_cluster(cluster: Cluster) -> tuple[FlowSurvey | None, list[Finding]]
     try:
         return flow_survey(cluster), []
     except KoError as error:
-        reason = UnreadError.of(error, "Logical_Flow").reason
-        title = tr("The flows of this cluster were not read. {reason}", reason=reason)
-        return None, [untyped_finding(key="explain.flows_unread", severity=Severity.INFO, title=title)]
+        return None, [Finding.of(FlowsUnread(UnreadError.of(error, "Logical_Flow").reason))]
 
 
 def _example(flow: Flow, version: OvnVersion, cluster: Cluster | None) -> TableExample:

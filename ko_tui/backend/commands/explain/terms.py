@@ -6,8 +6,8 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.explain.result import ExplainResult
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
+from ko_tui.backend.model.fault import Note
+from ko_tui.backend.model.finding import Finding
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.dataflow import is_register
 from ko_tui.ovn.explain.glossary import TOPICS, Term, look_up, name_in, term_names, topic_of
@@ -26,6 +26,21 @@ lazy from ko_tui.backend.model.unread import read_or
 
 MAX_TERM = 80  # characters
 _TABLE_NUMBER = regex(r"(?i)(?:table[ =]?)?([0-9]{1,3})")
+
+
+class OtherRelease(Note, frozen=True):
+    key = "explain.other_release"
+    not_in_facts = ("version", "name", "successors")
+    version: OvnVersion
+    name: str
+    successors: list[str]
+
+    @property
+    def title(self) -> str:
+        title = tr("OVN {version} does not have {name}.", version=self.version, name=self.name)
+        return (
+            f"{title} {tr('See {tables}.', tables=join(', ', self.successors))}" if self.successors else title
+        )
 
 
 def is_term(text: str) -> bool:
@@ -51,10 +66,7 @@ def _explain_name(text: str, version: OvnVersion, cluster: Cluster | None) -> Ex
     terms = [] if topic_of(text) else _with_history(look_up(text, version), text)
     findings = []
     if terms and terms[0].version != version:
-        title = tr("OVN {version} does not have {name}.", version=version, name=terms[0].name)
-        if successors := _successors(terms[0], version):
-            title = f"{title} {tr('See {tables}.', tables=join(', ', successors))}"
-        findings.append(untyped_finding(key="explain.other_release", severity=Severity.INFO, title=title))
+        findings.append(Finding.of(OtherRelease(version, terms[0].name, _successors(terms[0], version))))
     if terms and not any(term.is_in_flows for term in terms):
         return ExplainResult(terms=terms, ok=True, findings=findings)
     if terms:

@@ -9,9 +9,9 @@ from ko_tui.backend.commands.explain import openflow, switch_trace
 from ko_tui.backend.commands.explain.expressions import explain_if_expression
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.explain.sections import ExplainedSection, OutputKind, SectionContent
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.clues import text_clues
@@ -39,15 +39,51 @@ from ko_tui.ovn.output.sections import (
 )
 from ko_tui.ovn.ovs_flow import read_flow
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.regex import regex
 
-DISAGREEMENT = "explain.disagreement"
-SKIPPED = "explain.skipped"
 LONG_LOG = 1_000_000  # characters from which a log is not searched for other outputs
 _REFUSED_FLOW = regex(r"Error OFP\w+ for: .*")
 _FLOW_LINE = "), action=("  # in each flow of lflow-list
 _MAX_QUOTED = 60  # characters of a line that cannot be explained
+
+
+class Disagreement(Fault, frozen=True):
+    key = "explain.disagreement"
+    severity = Severity.CRITICAL
+
+
+class DroppedBySwitch(Disagreement, frozen=True):
+    title = N_("OVN delivers the packet, but Open vSwitch on the sender's node drops it: {reason}.")
+    not_in_facts = ("reason",)
+    reason: str
+
+
+class ForwardedBySwitch(Disagreement, frozen=True):
+    title = N_(
+        "OVN drops the packet, but Open vSwitch on the sender's node forwards it: its flows are out of "
+        "date, or the connection is already tracked there."
+    )
+
+
+class Skipped(Fault, frozen=True):
+    key = "explain.skipped"
+    severity = Severity.UNKNOWN
+
+
+class IncompleteFlows(Skipped, frozen=True):
+    title = N_("Skipped: {count} lines that are not complete flows.")
+    count: int
+
+
+class UnknownText(Skipped, frozen=True):
+    title = N_("Not explained: {line!r} ...")
+    line: str
+
+
+class Listing(UnknownText, frozen=True):
+    advice = N_("Listings are not explained. Run ko-tui status or ko-tui why POD.")
+    kind: str
 
 
 class ExplainContext(Struct, frozen=True):
@@ -74,15 +110,12 @@ def explain_text(text: str, context: ExplainContext | None = None) -> ExplainRes
     skipped: list[Finding] = []
     for kind, section in outputs:
         content = _explain_output(kind, section, context)
-        skipped += _skipped_text(kind, section, content)
+        skipped += map(Finding.of, _skipped_text(kind, section, content))
         if kind and content:
             explained.append(ExplainedSection(kind, content, section.command))
     if not explained:
         return _nothing_explained(text, skipped)
-    findings = [
-        untyped_finding(Severity.CRITICAL, DISAGREEMENT, title) for title in _trace_disagreements(explained)
-    ]
-    findings += skipped
+    findings = [*map(Finding.of, _trace_disagreements(explained)), *skipped]
     return ExplainResult(
         ok=True, findings=findings, sections=explained, is_diff=is_diff, objects=context.objects
     )
@@ -90,11 +123,13 @@ def explain_text(text: str, context: ExplainContext | None = None) -> ExplainRes
 
 def _nothing_explained(text: str, skipped: Sequence[Finding]) -> ExplainResult:
     """Return the result for a text without a known output. Text of no known kind needs no finding then."""
-    if any("kind" in finding.facts for finding in skipped):
+    if any(isinstance(finding.fault, Listing) for finding in skipped):
         return ExplainResult(ok=False, findings=skipped)
     if commands := explain_fragment(text):  # the lines of a traced script look like prompts
         return ExplainResult(ok=True, sections=[ExplainedSection("state", commands)])
-    return ExplainResult(ok=False, findings=[finding for finding in skipped if "count" in finding.facts])
+    return ExplainResult(
+        ok=False, findings=[each for each in skipped if isinstance(each.fault, IncompleteFlows)]
+    )
 
 
 def is_long_log(text: str) -> bool:
@@ -196,33 +231,22 @@ def _explain_flows(text: str, version: OvnVersion | None) -> list[ExplainedFlow]
         ) from error
 
 
-def _skipped_text(kind: OutputKind | None, section: Section, content: SectionContent | None) -> list[Finding]:
-    """Return a finding for the incomplete flows of a section, or for a section that could not be explained."""
+def _skipped_text(kind: OutputKind | None, section: Section, content: SectionContent | None) -> list[Skipped]:
+    """Return a fault for the incomplete flows of a section, or for a section that could not be explained."""
     if kind == "flows" and isinstance(content, list):
         count = sum(_FLOW_LINE in line for line in section.text.splitlines()) - len(content)
         if count > 0:
-            title = tr("Skipped: {count} lines that are not complete flows.", count=count)
-            return [untyped_finding(Severity.UNKNOWN, SKIPPED, title, facts={"count": count})]
+            return [IncompleteFlows(count)]
     if content:
         return []
     line = NOISE.sub("", section.text).strip().partition("\n")[0][:_MAX_QUOTED]
-    title = tr("Not explained: {line!r} ...", line=line)
     if section.kind in UNSUPPORTED:
-        facts = {"line": line, "kind": section.kind}
-        return [
-            untyped_finding(
-                Severity.UNKNOWN,
-                SKIPPED,
-                title,
-                next_step=tr("Listings are not explained. Run ko-tui status or ko-tui why POD."),
-                facts=facts,
-            )
-        ]
-    return [untyped_finding(Severity.UNKNOWN, SKIPPED, title, facts={"line": line})] if line else []
+        return [Listing(line, section.kind)]
+    return [UnknownText(line)] if line else []
 
 
-def _trace_disagreements(explained: Sequence[ExplainedSection]) -> Iterator[str]:
-    """Yield a sentence for each ofproto/trace that ends differently from the ovn-trace of its packet before it."""
+def _trace_disagreements(explained: Sequence[ExplainedSection]) -> Iterator[Disagreement]:
+    """Yield a fault for each ofproto/trace that ends differently from the ovn-trace of its packet before it."""
     logical: ExplainedTrace | None = None
     for section in explained:
         if isinstance(section.content, ExplainedTrace):
@@ -233,18 +257,12 @@ def _trace_disagreements(explained: Sequence[ExplainedSection]) -> Iterator[str]
             logical = None
 
 
-def _compare_verdicts(logical: ExplainedTrace, switch: OfTrace) -> Iterator[str]:
+def _compare_verdicts(logical: ExplainedTrace, switch: OfTrace) -> Iterator[Disagreement]:
     if logical.effect is Effect.PASSES and switch.verdict is OfVerdict.DROPPED:
-        yield tr(
-            "OVN delivers the packet, but Open vSwitch on the sender's node drops it: {reason}.",
-            reason=switch_trace.describe_drop(switch),
-        )
+        yield DroppedBySwitch(switch_trace.describe_drop(switch))
     is_forwarded = switch.verdict in (OfVerdict.OUTPUT, OfVerdict.TUNNEL)
     if logical.effect is Effect.STOPS and is_forwarded and not _is_dropped_on_other_node(logical, switch):
-        yield tr(
-            "OVN drops the packet, but Open vSwitch on the sender's node forwards it: its flows are out of "
-            "date, or the connection is already tracked there."
-        )
+        yield ForwardedBySwitch()
 
 
 def _is_dropped_on_other_node(logical: ExplainedTrace, switch: OfTrace) -> bool:

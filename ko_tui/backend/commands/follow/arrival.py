@@ -10,14 +10,54 @@ from ko_tui.backend.commands.follow.segments import (
     is_full_speed,
     missing_packets,
 )
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.packet import Protocol
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import N_
 
 _LARGE_SAMPLE = ENOUGH * 5  # packets, after which a small loss is no longer mistaken for none
 _CLEAR_LOSS = 4  # packets
+
+
+class UnprovenArrival(Fault, frozen=True):
+    severity = Severity.UNKNOWN
+    target: str
+
+
+class PartlySeen(UnprovenArrival, frozen=True):
+    key = "follow.partly_seen"
+    not_in_facts = ("is_reply",)
+    count: int
+    sent: int
+    is_reply: bool
+
+    @property
+    def title(self) -> str:
+        if self.is_reply and self.count > 0:
+            return self.fill(N_("Only {count} of {sent} replies from {target} were seen at the source."))
+        if self.is_reply:
+            return self.fill(N_("None of {sent} replies from {target} was seen at the source."))
+        if self.count > 0:
+            return self.fill(N_("Only {count} of {sent} packets were seen at {target}."))
+        return self.fill(N_("None of {sent} packets was seen at {target}."))
+
+
+class EntryNotWatched(UnprovenArrival, frozen=True):
+    key = "follow.entry_not_watched"
+    title = N_("{count} replies to {sent} packets return via another node, which was not watched.")
+    count: int
+    sent: int
+
+
+class TargetNotWatched(UnprovenArrival, frozen=True):
+    key = "follow.target_not_watched"
+    title = N_("Packets to {target} are sent, but their arrival could not be watched.")
+
+
+class SourceNotWatched(UnprovenArrival, frozen=True):
+    key = "follow.source_not_watched"
+    title = N_("Packets reach {target}, but their source could not be watched.")
 
 
 def arrived_count(path: PathCapture) -> int:
@@ -51,25 +91,13 @@ def find_doubt(path: PathCapture) -> Finding | None:
             )  # while a gateway resolves its next hop
         if len(missing) <= allowed:
             continue
-        facts = {"target": target, "count": len(sent) - len(missing), "sent": len(sent)}
-        title = tr(_partly_seen_text(bool(is_reply), len(missing) < len(sent)), **facts)
-        return untyped_finding(Severity.UNKNOWN, "follow.partly_seen", title, facts=facts)
+        return Finding.of(PartlySeen(target, len(sent) - len(missing), len(sent), bool(is_reply)))
     return (
         path.doubt
         or _check_unwatched_target(path, target)
         or _check_unwatched_source(path, target)
         or _check_unwatched_entry(path, target)
     )
-
-
-def _partly_seen_text(is_reply: bool, has_seen_any: bool) -> str:
-    if is_reply and has_seen_any:
-        return N_("Only {count} of {sent} replies from {target} were seen at the source.")
-    if is_reply:
-        return N_("None of {sent} replies from {target} was seen at the source.")
-    if has_seen_any:
-        return N_("Only {count} of {sent} packets were seen at {target}.")
-    return N_("None of {sent} packets was seen at {target}.")
 
 
 def check_same_ids(path: PathCapture) -> Finding | None:
@@ -82,13 +110,11 @@ def _check_unwatched_entry(path: PathCapture, target: str) -> Finding | None:
     """Return a doubt if replies enter by another node, and are fewer than the requests. TCP repeats what is lost."""
     if not path.watched or path.replies[path.watched[-1]] or path.packet.protocol is Protocol.TCP:
         return None
-    facts = {"target": target, "count": len(path.server_replies), "sent": len(path.sent)}
     if not path.server_replies or len(path.sent) - len(path.server_replies) <= capture_tolerance(
         len(path.sent)
     ):
         return None
-    title = tr("{count} replies to {sent} packets return via another node, which was not watched.", **facts)
-    return untyped_finding(Severity.UNKNOWN, "follow.entry_not_watched", title, facts=facts)
+    return Finding.of(EntryNotWatched(target, len(path.server_replies), len(path.sent)))
 
 
 def _check_unwatched_target(path: PathCapture, target: str) -> Finding | None:
@@ -98,13 +124,11 @@ def _check_unwatched_target(path: PathCapture, target: str) -> Finding | None:
     unanswered = len(path.sent) - len(path.replies[path.watched[0]])
     if path.packet.protocol is Protocol.ICMP and unanswered <= capture_tolerance(len(path.sent)):
         return None
-    title = tr("Packets to {target} are sent, but their arrival could not be watched.", target=target)
-    return untyped_finding(Severity.UNKNOWN, "follow.target_not_watched", title, facts={"target": target})
+    return Finding.of(TargetNotWatched(target))
 
 
 def _check_unwatched_source(path: PathCapture, target: str) -> Finding | None:
     """Return a doubt if the first point was not watched: more may have been sent, and the replies may be lost."""
     if not path.sent or path.watched[0] == 0:
         return None
-    title = tr("Packets reach {target}, but their source could not be watched.", target=target)
-    return untyped_finding(Severity.UNKNOWN, "follow.source_not_watched", title, facts={"target": target})
+    return Finding.of(SourceNotWatched(target))

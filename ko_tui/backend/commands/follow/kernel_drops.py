@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.follow.counter_growth import CounterGrowth
+from ko_tui.backend.commands.follow.faults import NoNft
 from ko_tui.backend.commands.follow.firewall import (
     choose_rule,
     connection_step,
@@ -26,7 +27,6 @@ from ko_tui.backend.commands.follow.stacks import Stacks
 from ko_tui.backend.model.facts.chassis import tunnel_address
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.hosts import JOIN_DEVICE
 from ko_tui.backend.paths.connection.kernel import Kernel
 from ko_tui.ovn.linux.packet import KernelPacket
@@ -36,7 +36,6 @@ from ko_tui.texts.i18n import tr
 MAX_RETRANSMISSIONS = 4  # of a lost packet, while its cause is searched
 _SHARE_TOLERANCE = 0.15  # between the share of requests without a reply, and that of undelivered packets
 _MIN_PROOF = 5  # packets; rarer traffic may be missed while other traffic is measured
-NO_NFT = "follow.nftables_not_checked"
 
 
 class KernelDrops:
@@ -166,11 +165,7 @@ class KernelDrops:
 
     def _report_missing_nft(self, name: str) -> None:
         if error := self.growth.unread_nft.get(name):
-            title = tr("The nftables rules of {name} were not checked", name=name)
-            finding = untyped_finding(
-                Severity.UNKNOWN, NO_NFT, title, error.reason, next_step=error.advice, object=name
-            )
-            self.stacks.unread.append(finding)
+            self.stacks.unread.append(Finding.of(NoNft(name, error.reason, error.advice)))
 
     def _check_delivery(
         self, name: str, growth: KernelCounts, lost: int, path: PathCapture | None

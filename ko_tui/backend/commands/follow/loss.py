@@ -6,7 +6,7 @@ from itertools import takewhile
 
 from ko_tui.backend.commands.follow.ends import check_ignored_packets, check_interfaces
 from ko_tui.backend.commands.follow.evidence import LossEvidence, diagnose_small_sample
-from ko_tui.backend.commands.follow.kernel_drops import NO_NFT
+from ko_tui.backend.commands.follow.faults import NoNft
 from ko_tui.backend.commands.follow.model import (
     ENOUGH,
     ENOUGH_PER_ENDPOINT,
@@ -67,7 +67,11 @@ def relevant_unread(path: PathCapture, unread: Sequence[Finding]) -> list[Findin
     names = {name for point in path.points for name in (point.node, point.owner)}
     relevant: list[Finding] = []
     for finding in unread:
-        if finding.object in names and finding not in relevant and (is_unexplained or finding.key != NO_NFT):
+        if (
+            finding.object in names
+            and finding not in relevant
+            and (is_unexplained or finding.key != NoNft.key)
+        ):
             relevant.append(finding)
     return relevant
 

@@ -7,21 +7,17 @@ from typing import Literal
 from msgspec import Struct, field
 from msgspec.structs import asdict, replace
 
-from ko_tui.backend.commands.follow.shared_keys import SHARED_KEYS
+from ko_tui.backend.commands.follow.faults import Cause, FailedRead
 from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.model.finding import Finding, unread
+from ko_tui.backend.model.finding import Detail, Finding, unread
 from ko_tui.backend.model.packets.decode import DecodedPacket, IcmpHeader, PacketId
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.errors import KoError
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port
-from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import Phrase
 
 PLACEHOLDER_MAC = "0a:00:00:00:00:01"  # the destination MAC of a trace when the real one cannot be found
-FAILED_READ = "follow.not_checked"
 MIN_MTU = 576  # bytes that every network carries (RFC 791)
 ENOUGH = 30  # packets that are needed to name a cause
 ENOUGH_PER_ENDPOINT = 10  # of these, the packets to one endpoint of a Service
@@ -191,7 +187,7 @@ class PathCapture(Struct):
     @property
     def has_failed_reads(self) -> bool:
         """Whether a read failed that could have shown a loss."""
-        return any(finding.key == FAILED_READ for finding in self.unread)
+        return any(type(finding.fault) is FailedRead for finding in self.unread)
 
     @property
     def watched(self) -> list[int]:
@@ -310,8 +306,8 @@ class Span(Struct, frozen=True):
         return bool(self.arrived_sizes) and min(self.missing.values()) > max(self.arrived_sizes)
 
 
-class Gap(Struct, frozen=True):
-    """Packets that one point saw and the next one did not. It is stored in the facts of a loss.
+class Gap(Detail, frozen=True):
+    """Packets that one point saw and the next one did not. Each loss has this detail.
 
     The default is a source that sends no packets at all.
     """
@@ -324,11 +320,14 @@ class Gap(Struct, frozen=True):
     @classmethod
     def of(cls, loss: Finding) -> Gap:
         """Return the gap of a finding that :meth:`caused_by` returned."""
-        return cls(**loss.facts["gap"])
+        return loss.detail(cls) or cls()
 
     def caused_by(self, cause: Finding) -> Finding:
-        """Return a loss: the finding ``cause``, with this gap among its facts."""
-        return untyped_replace(cause, severity=Severity.CRITICAL, facts={**cause.facts, "gap": asdict(self)})
+        """Return a loss: the finding ``cause``, with this gap."""
+        return replace(cause.having(self), severity=Severity.CRITICAL)
+
+    def added_to(self, facts: dict[str, object]) -> dict[str, object]:
+        return facts | {"gap": asdict(self)}
 
     @property
     def after_point(self) -> int:
@@ -336,15 +335,20 @@ class Gap(Struct, frozen=True):
         return self.point - 1 if self.direction == "reply" else self.point
 
 
+class LastSeen(Detail, frozen=True):
+    """The last ``point`` that saw the packets of a loss, and the ``place`` of the loss in words."""
+
+    place: str
+    point: CapturePoint
+
+    def added_to(self, facts: dict[str, object]) -> dict[str, object]:
+        last_seen = {"kind": self.point.kind, "node": self.point.node, "name": self.point.name}
+        return {"place": self.place, **facts, "last_seen": last_seen}
+
+
 def cause(key: str, /, **facts: object) -> Finding:
     """Return the finding whose texts are ``key`` in texts/follow.toml. ``facts`` fill them."""
-    return untyped_finding(
-        Severity.WARNING,
-        SHARED_KEYS.get(key, f"follow.{key}"),
-        text_for(f"follow.{key}.why", **facts),
-        next_step=text_for(f"follow.{key}.next", **facts),
-        facts={name: value for name, value in facts.items() if not isinstance(value, Phrase)},
-    )
+    return Finding.of(Cause(key, facts))
 
 
 def doubt(key: str, /, **facts: object) -> Finding:

@@ -4,16 +4,15 @@ from functools import partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.follow.evidence import LossEvidence, check_for_path, known_cause
+from ko_tui.backend.commands.follow.faults import FromTrace
 from ko_tui.backend.commands.follow.kernel_drops import possible_loss
 from ko_tui.backend.commands.follow.model import ENOUGH, PLACEHOLDER_MAC, PathCapture, cause
 from ko_tui.backend.commands.follow.netns_checks import check_addresses, check_receiver_settings, check_route
-from ko_tui.backend.commands.follow.prediction import FROM_TRACE, predict_drop
+from ko_tui.backend.commands.follow.prediction import predict_drop
 from ko_tui.backend.commands.follow.segments import capture_tolerance
 from ko_tui.backend.commands.follow.stacks import Stacks, switch_output
 from ko_tui.backend.model.facts.switch_ports import BRIDGE
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.objects.readiness import NatUnready
 from ko_tui.backend.network.objects.subject import ObjectStatus
 from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
@@ -61,7 +60,7 @@ def explain_no_reply(path: PathCapture, evidence: LossEvidence, requests: int) -
 def _explain_silent_server(cluster: Cluster, path: PathCapture) -> Finding:
     """Return the cause when the server's kernel shows no fault."""
     if route := path.result.diagnosis.kernel_route:
-        return untyped_finding(Severity.WARNING, FROM_TRACE, route.title, next_step=route.next_step)
+        return Finding.of(FromTrace(route.title, route.next_step))
     server = path.points[-1]
     endpoint = next(
         (endpoint for endpoint in cluster.inventory().endpoints if endpoint.key == server.name), None
@@ -73,9 +72,7 @@ def _explain_silent_server(cluster: Cluster, path: PathCapture) -> Finding:
 def _needed_route(path: PathCapture) -> Finding | None:
     """Return the route that the physical network needs to an overlay pod."""
     finding = path.result.diagnosis.find({BEHIND_NODES})
-    return finding and untyped_finding(
-        Severity.WARNING, FROM_TRACE, finding.title, next_step=finding.next_step
-    )
+    return finding and Finding.of(FromTrace(finding.title, finding.next_step))
 
 
 def _explain_no_reply_from_outside(path: PathCapture, evidence: LossEvidence) -> Finding:

@@ -18,6 +18,7 @@ from ko_tui.backend.commands.follow.capture_round import CaptureRound, RoundOpti
 from ko_tui.backend.commands.follow.counts import has_unmatched_packets
 from ko_tui.backend.commands.follow.ends import check_dropped_arp, check_unsent
 from ko_tui.backend.commands.follow.evidence import known_cause
+from ko_tui.backend.commands.follow.faults import FromTrace
 from ko_tui.backend.commands.follow.loss import relevant_unread
 from ko_tui.backend.commands.follow.model import ENOUGH, PLACEHOLDER_MAC, Gap, PathCapture, cause
 from ko_tui.backend.commands.follow.netns_checks import check_silent_source
@@ -25,7 +26,6 @@ from ko_tui.backend.commands.follow.nodes import WatchedNodes, prepare_nodes
 from ko_tui.backend.commands.follow.points import expected_paths
 from ko_tui.backend.commands.follow.ports import check_link, check_skipped_filters
 from ko_tui.backend.commands.follow.prediction import (
-    FROM_TRACE,
     explain_unexpected_delivery,
     predict_drop,
     unresolved_next_hop,
@@ -249,7 +249,7 @@ def _trace_notes(path: PathCapture) -> list[str]:
     diagnosis = path.result.diagnosis
     if diagnosis.is_by_flows or diagnosis.of_packet.verdict not in UNCERTAIN:
         return []
-    is_cause = path.loss and path.loss.key in (FROM_TRACE, diagnosis.of_packet.key)
+    is_cause = path.loss and path.loss.key in (FromTrace.key, diagnosis.of_packet.key)
     return [] if is_cause else [diagnosis.of_packet.title]
 
 

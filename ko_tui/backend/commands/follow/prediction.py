@@ -7,11 +7,11 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.follow.evidence import nodes_with
+from ko_tui.backend.commands.follow.faults import FromTrace
 from ko_tui.backend.commands.follow.model import PLACEHOLDER_MAC, PathCapture, cause
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.nodes.daemons import Disconnected, Stuck
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
@@ -27,9 +27,8 @@ from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.ovn.effects import STOPPING, UNCERTAIN, Effect, Part
 from ko_tui.ovn.reason import NOT_IN_TEXT
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join
 
-FROM_TRACE = "follow.trace"  # the key of a cause that repeats the verdict of the trace
 _OFPROTO_SECONDS = 5  # after which ovs-vswitchd counts as unresponsive
 _DOUBTS = (
     BEHIND_NODES,
@@ -38,6 +37,14 @@ _DOUBTS = (
     Disconnected.key,
     Stuck.key,
 )  # they make a trace unknown, but lose no packet themselves
+
+
+class NoDestinationMac(Fault, frozen=True):
+    """No port has the destination address."""
+
+    key = "follow.no_destination_mac"
+    advice = N_("If a pod has that address besides its own, reserve it as a virtual IP (Vip) for that pod.")
+    title: str
 
 
 def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
@@ -65,7 +72,7 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
         )
     title = join(" ", filter(None, (explained.headline, explained.cause)))
     next_step = next(iter(explained.next_steps), "")
-    return untyped_finding(Severity.WARNING, FROM_TRACE, title, next_step=next_step, verdict=explained.effect)
+    return Finding.of(FromTrace(title, next_step, explained.effect))
 
 
 def _is_by_kernel(result: Connection) -> bool:
@@ -141,10 +148,7 @@ def _check_destination_mac(cluster: Cluster, plan: TracePlan) -> Finding | None:
     try:
         make_plan(cluster, replace(plan.request, dst_mac=""))
     except NoDestinationMacError as error:
-        next_step = tr(
-            "If a pod has that address besides its own, reserve it as a virtual IP (Vip) for that pod."
-        )
-        return untyped_finding(Severity.WARNING, "follow.no_destination_mac", error.what, next_step=next_step)
+        return Finding.of(NoDestinationMac(error.what))
     return None
 
 

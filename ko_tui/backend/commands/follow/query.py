@@ -27,11 +27,10 @@ from ko_tui.backend.commands.query import (
     option,
 )
 from ko_tui.backend.commands.workloads import with_chosen_pods
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding, unread
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_whole_path, untraced
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
@@ -39,9 +38,29 @@ from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.ovn.effects import Effect
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, Phrase, tr
 
 _MAX_SECONDS = 300
+
+
+class Refused(Fault, frozen=True):
+    key = "follow.refused"
+    severity = Severity.CRITICAL
+    title = N_("{target} receives the packets and refuses the connection.")
+    target: str
+
+
+class NoOutcome(Fault, frozen=True):
+    """The trace has failed with the error in its ``title``."""
+
+    key = "no_outcome"
+    packet_effect = Effect.MAY_STOP
+    title: str
+
+    def facts(self) -> dict[str, object]:
+        return (
+            dict(self.title.named_values) if isinstance(self.title, Phrase) and not self.title.context else {}
+        )
 
 
 class PathCounts(Struct, frozen=True):
@@ -147,7 +166,7 @@ def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> 
     try:
         return trace_whole_path(cluster, plan, cancel=cancel)
     except ClusterError as error:
-        return untraced(cluster, plan, verdict_finding("no_outcome", Effect.MAY_STOP, error.what))
+        return untraced(cluster, plan, Finding.of(NoOutcome(error.what)))
 
 
 def outcome_of(paths: Sequence[PathCapture]) -> Outcome:
@@ -175,8 +194,7 @@ def _findings(path: PathCapture) -> Iterator[Finding]:
     if path.loss:
         yield path.loss
     elif path.refused:
-        title = tr("{target} receives the packets and refuses the connection.", target=target)
-        yield untyped_finding(Severity.CRITICAL, "follow.refused", title, facts={"target": target})
+        yield Finding.of(Refused(target))
     elif path.sent and (doubt := find_doubt(path)):
         yield doubt
     if path.unexpected_delivery:

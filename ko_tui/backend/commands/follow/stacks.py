@@ -6,17 +6,14 @@ from contextlib import contextmanager
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.cluster.tool_errors import require_success
-from ko_tui.backend.commands.follow.model import FAILED_READ
+from ko_tui.backend.commands.follow.faults import FailedRead
 from ko_tui.backend.model.facts.nodes import TIMEOUT
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packets.errors import NoInterface
 from ko_tui.backend.model.packets.targets import find_capture_target
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError
-from ko_tui.texts.i18n import tr
 
 
 class Stacks(dict[str, Stack]):
@@ -65,9 +62,7 @@ class Stacks(dict[str, Stack]):
             with fresh_facts():
                 yield
         except KoError as error:
-            title = tr("Not checked in {name}", name=name)
-            finding = untyped_finding(Severity.UNKNOWN, FAILED_READ, title, error.what, object=name)
-            (self.unread if unread is None else unread).append(finding)
+            (self.unread if unread is None else unread).append(Finding.of(FailedRead(name, error.what)))
 
 
 def switch_output(cluster: Cluster, node: str, *argv: str) -> str:

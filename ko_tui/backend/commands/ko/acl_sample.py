@@ -18,11 +18,11 @@ from ko_tui.backend.access.kinds.workloads import DaemonSet
 from ko_tui.backend.access.source import DAEMONSETS, NODES, Cancel
 from ko_tui.backend.commands.drops.rules import DropRule, RuleResolver, stand_in_flow
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
+from ko_tui.backend.model.fault import Note
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.flows.owners import NorthboundRows
 from ko_tui.backend.model.names.printed_names import whole_name
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.ovn.explain.objects import object_json
 from ko_tui.ovn.explain.row_owners import find_owner
@@ -115,6 +115,16 @@ class AclSample(Query[DecodedSample | Result], frozen=True):
         return Result(ok=True)
 
 
+class UnknownSample(Note, frozen=True):
+    key = "sample.no_owner"
+    not_in_facts = ("searched",)
+    searched: str
+
+    @property
+    def title(self) -> str:
+        return tr("No owner found for {text}.", text=self.searched)
+
+
 def decode_acl_sample(cluster: Cluster, text: str) -> DecodedSample:
     """Decode the cookie or the metadata of a sample, given in decimal or with 0x. Raises UsageError.
 
@@ -132,11 +142,7 @@ def decode_acl_sample(cluster: Cluster, text: str) -> DecodedSample:
         acl = _sampled_acl(cluster, metadata)
     rule = None if acl else _dropping_rule(cluster, metadata, datapath_key)
     ok = bool(acl or rule)
-    findings = (
-        []
-        if ok
-        else [untyped_finding(Severity.INFO, "sample.no_owner", tr("No owner found for {text}.", text=text))]
-    )
+    findings = [] if ok else [Finding.of(UnknownSample(text))]
     return DecodedSample(
         metadata, application_id or None, application, datapath, acl, rule, ok=ok, findings=findings
     )

@@ -8,14 +8,42 @@ from ko_tui.backend.access.cluster.node_containers import PLAIN_READ
 from ko_tui.backend.access.cluster.pods import CNI, runs_commands
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
+from ko_tui.backend.model.fault import Fault, Passed
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, unread
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 
 NodeChecker = Callable[[Cluster, str, PodRef, Cancel | None], list[Finding]]
 """Returns the checks of a node, given its name and a container in its network. Raises KoError."""
+
+
+class NodeCheck(Passed, frozen=True):
+    """A check of the node ``about``. Each has a class, and a variant for each result. By default it has passed."""
+
+    about: str
+
+
+class NeedsLiveCluster(Fault, frozen=True):
+    """The ``evidence`` names the checks."""
+
+    key = "saved.cluster"
+    severity = Severity.SKIPPED
+    title = N_("Checks that need a live cluster")
+    evidence: str
+
+
+class Stopped(Fault, frozen=True):
+    key = "stopped"
+    severity = Severity.UNKNOWN
+    title = N_("Other checks")
+    evidence = N_("stopped before all checks had run")
+
+
+class StoppedBetweenNodes(Stopped, frozen=True):
+    evidence = N_("stopped when {answered} of {count} nodes had responded")
+    answered: int
+    count: int
 
 
 def check_all_nodes(
@@ -48,21 +76,10 @@ def check_all_nodes(
         else:
             add(*([unread(CNI, outcome.what, about=node)] if isinstance(outcome, KoError) else outcome))
     if not is_saved:
-        add(needs_live_cluster(title))
+        add(Finding.of(NeedsLiveCluster(title)))
     if cancel and cancel.cancelled:
-        facts = {"answered": finished, "count": len(running)}
-        add(stopped(tr("stopped when {answered} of {count} nodes had responded", **facts), **facts))
+        add(Finding.of(StoppedBetweenNodes(finished, len(running))))
     return report
-
-
-def needs_live_cluster(checks: str) -> Finding:
-    """Return the finding that some checks were skipped on a snapshot."""
-    return untyped_finding(Severity.SKIPPED, "saved.cluster", tr("Checks that need a live cluster"), checks)
-
-
-def stopped(evidence: str, **facts: int) -> Finding:
-    """Return the finding that the remaining checks were cancelled."""
-    return untyped_finding(Severity.UNKNOWN, "stopped", tr("Other checks"), evidence, facts=facts)
 
 
 def _nodes_without_running_pod(cluster: Cluster, pods: Mapping[str, Pod]) -> Iterator[Finding]:

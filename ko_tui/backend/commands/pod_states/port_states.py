@@ -16,7 +16,7 @@ from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state, unv
 from ko_tui.backend.commands.status.model import CONNECTIONS
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult
-from ko_tui.backend.model.doubts import STALE
+from ko_tui.backend.model.doubts import StaleData
 from ko_tui.backend.model.facts.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.finding import Finding
@@ -25,7 +25,7 @@ from ko_tui.backend.model.problem import Cost, Problem, Subject
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.severity import RANK, Severity
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
+from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.difference import differences_in
@@ -214,9 +214,7 @@ class EndpointTraces(Struct, frozen=True, dict=True):
             return self.connections.crashes[0]
         if self.connections and self.connections.not_checked:
             return _unread(CONNECTIONS, self.connections.not_checked)
-        return (
-            untyped_finding(Severity.UNKNOWN, STALE, tr("OVN data may be stale")) if self.is_stale else None
-        )
+        return Finding.of(StaleData()) if self.is_stale else None
 
     @cached_property
     def _failed(self) -> Mapping[str, Sequence[Finding]]:

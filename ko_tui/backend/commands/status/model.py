@@ -11,7 +11,7 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
 )
-from ko_tui.backend.model.doubts import STALE
+from ko_tui.backend.model.doubts import StaleData
 from ko_tui.backend.model.facts.drop_counters import NodeCounters
 from ko_tui.backend.model.facts.members import describe_unreached
 from ko_tui.backend.model.facts.nodes import CONNECTED
@@ -148,7 +148,7 @@ class Health(Struct, frozen=True):
 
     @property
     def stale_reasons(self) -> list[str]:
-        return [finding.title for finding in self.findings if finding.key == STALE]
+        return [finding.title for finding in self.findings if isinstance(finding.fault, StaleData)]
 
     @property
     def is_unknown(self) -> bool:

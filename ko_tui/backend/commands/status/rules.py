@@ -27,12 +27,12 @@ from ko_tui.backend.network.control_plane.placement import OmitsNode
 from ko_tui.backend.network.control_plane.raft_members import BadStatus
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.difference import Difference
-from ko_tui.backend.network.messages.errors import VERSION_MISMATCH
 from ko_tui.backend.network.nodes.conditions import NotReady
 from ko_tui.backend.network.ports.binding import Unbound
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.ovn.effects import Effect
+from ko_tui.ovn.explain.logs.keys import MessageKey
 from ko_tui.texts.i18n import N_, tr
 
 
@@ -52,7 +52,9 @@ _REACHED = {
 def evaluate_health(health: Health) -> list[Finding]:
     """Return the findings of its problems, the most serious first."""
     findings = findings_of(_problem_findings, health)
-    if mismatch := next((each for each in findings if each.facts.get("message") == VERSION_MISMATCH), None):
+    if mismatch := next(
+        (each for each in findings if each.facts.get("message") == MessageKey.VERSIONS), None
+    ):
         findings = [caused_by(each, mismatch) if each.key == VersionSkew.key else each for each in findings]
     layers = {problem.key: problem.layer for problem in health.checked.problems}
     return causes_first(without_repeated_crashes([*findings, *health.crashes]), partial(_position, layers))

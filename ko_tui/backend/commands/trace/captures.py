@@ -6,13 +6,12 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.access.recorded import RecordedCapture
-from ko_tui.backend.commands.follow.model import CapturePoint, Gap, PathCapture
+from ko_tui.backend.commands.follow.model import CapturePoint, Gap, LastSeen, PathCapture
 from ko_tui.backend.commands.follow.query import follow_result, point_counts
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
-from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdated
 from ko_tui.backend.paths.hops import Hop
@@ -42,11 +41,9 @@ def captured(result: Connection, paths: Sequence[PathCapture], *, has_failed: bo
     loss = observed_loss(paths, has_failed=followed.ok is False if has_failed is None else has_failed)
     at = utc_time(cluster_now(result.leg.model.cluster))
     record = RecordedCapture(at, tuple(with_counts(result, paths).counts), path_works=result.works)
-    if loss:
-        is_outside = loss.facts["last_seen"]["kind"] == "outside"
-        return Captured(
-            replace(record, loss=loss.title, place=loss.facts["place"], ends_outside=is_outside), loss
-        )
+    if loss and (seen := loss.detail(LastSeen)):
+        is_outside = seen.point.kind == "outside"
+        return Captured(replace(record, loss=loss.title, place=seen.place, ends_outside=is_outside), loss)
     notes = [join(": ", filter(None, (finding.title, finding.evidence))) for finding in followed.findings]
     if not any(path.sent for path in paths):
         notes.append(tr("No packets were seen. Start the connection, or try it with --probe."))
@@ -108,14 +105,9 @@ def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding 
     )
     seen = tr(template, place=_describe(point)) if gap.total else ""
     has_left_node = point.kind == "tunnel" and point.is_entry == (gap.direction == "reply")
-    facts = {
-        "place": tr("between the nodes") if has_left_node else _describe(point),
-        **loss.facts,
-        "last_seen": {"kind": point.kind, "node": point.node, "name": point.name},
-    }
-    return untyped_replace(
-        loss, title=join(" ", filter(None, (seen, loss.title))), facts=facts, verdict=Effect.STOPS
-    )
+    place = loss.facts.get("place", tr("between the nodes") if has_left_node else _describe(point))
+    title = join(" ", filter(None, (seen, loss.title)))
+    return replace(loss.having(LastSeen(place, point)), title=title, verdict=Effect.STOPS)
 
 
 def _unexplained(path: PathCapture) -> Finding:

@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.guard.probe import MAX_COUNT
 from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.follow.model import ENOUGH
+from ko_tui.backend.commands.follow.model import ENOUGH, LastSeen
 from ko_tui.backend.commands.trace.attempts import describe_error
 from ko_tui.backend.commands.trace.captures import (
     Captured,
@@ -139,7 +139,8 @@ class _Probe:
         read = self._result
         hop = Hop(Part.PROBE, "", self._summary(), basis=Basis.ASSUMED)
         if finding:
-            hop = Hop.of(Part.PROBE, finding.facts.get("place", ""), finding, hop.text, Basis.OBSERVED)
+            place = seen.place if (seen := finding.detail(LastSeen)) else finding.facts.get("place", "")
+            hop = Hop.of(Part.PROBE, place, finding, hop.text, Basis.OBSERVED)
         if finding and finding is (assumed := read.diagnosis.hop).finding:
             hop = replace(hop, causes=assumed.causes, next_steps=assumed.next_steps)
         times = [response.milliseconds for response in self._source.responses if not response.error]

@@ -30,6 +30,8 @@ from ko_tui.backend.commands.whois.owners import (
 )
 from ko_tui.backend.commands.workloads import choose_pod
 from ko_tui.backend.model.facts.port_bindings import port_bindings
+from ko_tui.backend.model.fault import Note
+from ko_tui.backend.model.finding import Finding, NotRead
 from ko_tui.backend.model.flows.named_sets import NamedSet, find_sets
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import find_subject
@@ -41,9 +43,7 @@ from ko_tui.backend.model.names.syntax import (
     parse_resource,
     split_destination,
 )
-from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.model.vms.stopped import find_stopped_vm
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.addresses import in_networks, in_ranges, parse_networks, split_addresses
@@ -290,6 +290,20 @@ def _address_index(cluster: Cluster, address: str, cancel: Cancel | None) -> Own
     return index_near(address, *sorted(inner)) if inner else index
 
 
+class OwnersUnread(NotRead, frozen=True):
+    title: str
+
+
+class NoOwner(Note, frozen=True):
+    key = "whois.no_owner"
+    not_in_facts = ("searched",)
+    searched: str
+
+    @property
+    def title(self) -> str:
+        return tr("No owner found for {text}.", text=self.searched)
+
+
 def _result(
     text: str,
     owners: Sequence[Owner],
@@ -298,11 +312,9 @@ def _result(
     exits: Sequence[VpcExit] = (),
 ) -> WhoisResult:
     ok = None if problems and not owners else bool(owners)
-    findings = [untyped_finding(Severity.UNKNOWN, "unread", problem) for problem in problems]
+    findings = [Finding.of(OwnersUnread(problem)) for problem in problems]
     if ok is False:
-        findings.append(
-            untyped_finding(Severity.INFO, "whois.no_owner", tr("No owner found for {text}.", text=text))
-        )
+        findings.append(Finding.of(NoOwner(text)))
     return WhoisResult(text, owners, subnets, exits, problems, ok=ok, findings=findings)
 
 

@@ -30,6 +30,7 @@ from ko_tui.backend.model.shared_facts import log_fact
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.logs.ending import Failure, LogEnding
+from ko_tui.ovn.explain.logs.keys import MessageKey
 from ko_tui.texts.i18n import N_, english, join, tr
 from ko_tui.util.regex import regex
 
@@ -103,7 +104,9 @@ def _running_error(model: Model, pod: Pod, daemon: str, failures: Sequence[Failu
     if ending is None:
         return None
     logged = _meaning(ending)
-    if logged.message == "certificate" and (expiry := read_or("", _expiry, model, pod.node, container)):
+    if logged.message == MessageKey.CERTIFICATE and (
+        expiry := read_or("", _expiry, model, pod.node, container)
+    ):
         logged = replace(logged, cause=expiry, advice=tr(RENEW))
     label = (
         N_("Log of {daemon} on {node}: {line}")

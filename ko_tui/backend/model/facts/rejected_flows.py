@@ -13,6 +13,7 @@ from ko_tui.backend.access.kinds.containers import image_tag
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import PodRef
 from ko_tui.errors import KoError
+from ko_tui.ovn.explain.logs.keys import MessageKey
 lazy from ko_tui.backend.model.facts.daemon_logs import read_log
 lazy from ko_tui.ovn.explain.logs.messages import MAX_QUOTED
 
@@ -66,6 +67,8 @@ def _last_error(cluster: Cluster, container: PodRef) -> str | KoError:
     except KoError as error:
         return error.detached()
     for message in filter(None, (line.message() for line in reversed(log) if "|lflow|" in line.text)):
-        if message.key == "bad_actions" or (message.key == "bad_match" and _UNKNOWN_FIELD in message.text):
+        if message.key == MessageKey.BAD_ACTIONS or (
+            message.key == MessageKey.BAD_MATCH and _UNKNOWN_FIELD in message.text
+        ):
             return message.text.rpartition('": ')[2].rstrip(".")[:MAX_QUOTED]
     return ""

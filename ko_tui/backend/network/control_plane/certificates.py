@@ -26,9 +26,15 @@ from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.backend.network.control_plane.workloads import component_named
 from ko_tui.backend.network.nodes.daemons import Disconnected
+from ko_tui.ovn.explain.logs.keys import MessageKey
 from ko_tui.texts.i18n import N_
 
-_FAILED_HANDSHAKES = ("certificate", "database_down", "database_not_up", "protocol_mismatch")
+_FAILED_HANDSHAKES = (
+    MessageKey.CERTIFICATE,
+    MessageKey.DATABASE_DOWN,
+    MessageKey.DATABASE_NOT_UP,
+    MessageKey.PROTOCOL_MISMATCH,
+)
 
 
 class CertificateExpires(Problem, frozen=True):
@@ -58,8 +64,8 @@ class CertificateExpired(CertificateExpires, frozen=True):
         if isinstance(other, (SeveralEndpoints, LabelOnFollower)):
             return True
         if isinstance(other, PodFails) and "certificate has expired" in other.seen:
-            return other.message != "api_certificate" and other.name in (CENTRAL, CONTROLLER)
-        message = other.facts().get("message")
+            return other.message != MessageKey.API_CERTIFICATE and other.name in (CENTRAL, CONTROLLER)
+        message = other.log_message
         return message in _FAILED_HANDSHAKES or (type(other) is Disconnected and not message)
 
 

@@ -9,9 +9,11 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.central import DISK_SPACE, query_daemons
 from ko_tui.backend.model.facts.northd import NORTHD_STATUS
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Layer, Problem
+from ko_tui.backend.model.problem import DaemonProblem, Layer, Problem
+from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.subject import Central
 from ko_tui.errors import KoError
+from ko_tui.ovn.explain.logs.keys import MessageKey
 from ko_tui.texts.i18n import N_
 from ko_tui.util.regex import regex
 
@@ -38,8 +40,8 @@ class DiskNearlyFull(Problem, frozen=True):
         return self.node
 
     def explains(self, other: Problem) -> bool:
-        facts = other.facts()
-        return facts.get("message") in ("disk", "no_space") and facts.get("pod") == self.pod
+        is_in_pod = isinstance(other, DaemonProblem | PodFails) and other.pod == self.pod
+        return is_in_pod and other.log_message in (MessageKey.DISK, MessageKey.NO_SPACE)
 
 
 @Central.check

@@ -15,6 +15,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.control_plane.outage import ComponentProblem
+from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.conditions import NetworkUnavailable
@@ -41,8 +42,9 @@ class EmptyNorthbound(Problem, frozen=True):
     def explains(self, other: Problem) -> bool:
         """kube-ovn-cni exits without the gateway of its node, and the pinger is a pod in OVN."""
         if isinstance(other, ComponentProblem):
-            facts = other.facts()
-            has_own_cause = not other.wanted or (facts.get("has_cause") and not facts.get("needs"))
+            has_own_cause = not other.wanted or (
+                isinstance(other, PodFails) and other.has_cause and not other.needs
+            )
             return other.name == PINGER or (other.name == CNI and not has_own_cause)
         if isinstance(other, Difference):
             return other.type == "missing"

@@ -20,6 +20,7 @@ from ko_tui.backend.network.control_plane.subject import Components
 from ko_tui.backend.network.control_plane.workloads import PREVIOUS_LOG, component_named
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.nodes.daemons import NEED_FLOWS
+from ko_tui.ovn.explain.logs.keys import MessageKey
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, tr
 
@@ -28,7 +29,8 @@ _TITLES = {
     "restarted": N_("{name} keeps restarting on {where}"),
     "not_ready": N_("{name} is not ready on {where}"),
 }
-_BAD_FILES = ("damaged", "database_file", "left_cluster")  # the messages after which a restore can be needed
+# The messages after which a restore can be needed.
+_BAD_FILES = (MessageKey.DAMAGED, MessageKey.DATABASE_FILE, MessageKey.LEFT_CLUSTER)
 
 
 class PodFails(ComponentProblem, frozen=True):
@@ -60,12 +62,16 @@ class PodFails(ComponentProblem, frozen=True):
         return self.pod
 
     @property
+    def log_message(self) -> str:
+        return self.message
+
+    @property
     def nodes(self) -> Sequence[str]:
         return (self.node,) if self.message in NEED_FLOWS else ()
 
     @property
     def awaits_address(self) -> str:
-        return self.node if self.message == "no_node_address" else f"{self.namespace}/{self.pod}"
+        return self.node if self.message == MessageKey.NO_NODE_ADDRESS else f"{self.namespace}/{self.pod}"
 
     @property
     def group(self) -> Hashable:

@@ -102,7 +102,7 @@ def _fields(difference: Difference) -> dict[str, Any]:
     fields = {name: getattr(difference, name) for name in copied}
     return fields | {
         "original": difference,
-        "case": difference.key,
+        "case": difference.key,  # type: ignore[for-output]
         "belongs_to": difference.owner,
         "seen": difference.describe(),
     }

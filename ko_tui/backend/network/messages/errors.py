@@ -20,6 +20,7 @@ from ko_tui.backend.network.difference import Difference, last_change
 from ko_tui.backend.network.messages.entries import LogEntry, count_repeats, log_entries
 from ko_tui.backend.network.messages.mentions import is_failed_sync, named_object
 from ko_tui.backend.network.nodes.daemons import NEED_FLOWS, NEEDS_FLOWS
+from ko_tui.ovn.explain.logs.keys import MessageKey
 from ko_tui.ovn.explain.logs.messages import LogMessage, denial_in, is_passing, kube_ovn_message
 from ko_tui.texts.i18n import N_, abbreviate
 
@@ -30,8 +31,6 @@ SYNC_SECONDS = 10  # the same for a work queue, whose first attempts often fail 
 MIN_REPEATS = 3  # occurrences of a log message before it is reported
 MAX_ERRORS = 10  # of one log
 MAX_RESOURCES = 3  # that a title names
-VERSION_MISMATCH = "versions"  # the key of the message
-_STOPS = {VERSION_MISMATCH: Capability.FLOWS}  # by the key of a message
 
 
 class KnownError(LogProblem, frozen=True):
@@ -49,8 +48,12 @@ class KnownError(LogProblem, frozen=True):
     named: ObjectKey | None = None
 
     @property
+    def log_message(self) -> str:
+        return self.message
+
+    @property
     def stops(self) -> Capability:
-        return _STOPS.get(self.message, Capability.NONE)
+        return Capability.FLOWS if self.message == MessageKey.VERSIONS else Capability.NONE
 
     @property
     def requires(self) -> Capability:
@@ -74,7 +77,7 @@ class KnownError(LogProblem, frozen=True):
     def follows_from(self, cause: Problem) -> bool:
         """It is only evidence if another problem quotes it, or states more exactly what its object lacks."""
         is_of_object = self.named and cause.owner and cause.owner.key == self.named
-        is_stated = is_of_object or cause.facts().get("message") == self.message
+        is_stated = is_of_object or cause.log_message == self.message
         is_exact = not (isinstance(cause, LogProblem | Difference) or cause.severity is Severity.INFO)
         return super().follows_from(cause) or bool(is_stated and is_exact and not self.stops)
 

@@ -25,11 +25,13 @@ from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.backend.network.daemon_errors import with_log
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.ovn.effects import Effect
+from ko_tui.ovn.explain.logs.keys import MessageKey
 from ko_tui.texts.i18n import N_
 
 MAX_NB_CFG_LAG = 2
 STUCK_SECONDS = 60.0  # the time that a node may take to apply a configuration that others have
-NEED_FLOWS = ("gateway_silent", "interface_not_ready")  # what kube-ovn-cni logs on a node without them
+NEED_FLOWS = (MessageKey.GATEWAY_SILENT, MessageKey.INTERFACE_NOT_READY)
+"""What kube-ovn-cni logs on a node without flows."""
 NEEDS_FLOWS = Capability.NODE | Capability.SWITCH | Capability.FLOWS
 """What a problem requires that goes once ovn-controller has installed its flows."""
 _READ_LOG = N_(

@@ -38,6 +38,7 @@ from ko_tui.backend.network.nodes.subject import NodePart
 from ko_tui.backend.network.objects.subject import CHECKED_KINDS
 from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.explain.logs.context import without_recovered
+from ko_tui.ovn.explain.logs.keys import MessageKey
 from ko_tui.ovn.explain.logs.messages import (
     MAX_QUOTED,
     LogMessage,
@@ -56,14 +57,14 @@ CNI_LOG_SECONDS = 3.0
 MIN_SPAN_SECONDS = 1.5  # lines that are closer are one event
 # Other checks read these states from the node, so they also see them end. The message is only their evidence.
 _READ_DIRECTLY = (
-    "address_taken",
-    "controller_paused",
-    "encap_twice",
-    "no_encap",
-    "no_quorum",
-    "no_system_id",
-    "ovn0_down",
-    "switch_database_down",
+    MessageKey.ADDRESS_TAKEN,
+    MessageKey.CONTROLLER_PAUSED,
+    MessageKey.ENCAP_TWICE,
+    MessageKey.NO_ENCAP,
+    MessageKey.NO_QUORUM,
+    MessageKey.NO_SYSTEM_ID,
+    MessageKey.OVN0_DOWN,
+    MessageKey.SWITCH_DATABASE_DOWN,
 )
 _POD_KEY = regex(r"[a-z\d-]+/[a-z\d.-]+")
 
@@ -197,11 +198,11 @@ def _fault_lasts(model: Model, node: str, message: LogMessage) -> bool | None:
         return bool(_affected_pod(model, message))
     if message.key in _READ_DIRECTLY:
         return False
-    if message.key == "versions":
+    if message.key == MessageKey.VERSIONS:
         if northd_options(model.cluster).get("northd_internal_version") == message.values["own"]:
             return False
         return True if releases(model.cluster, node)[1] else None  # one tag can stand for two builds
-    if message.key != "no_tunnel":
+    if message.key != MessageKey.NO_TUNNEL:
         return None
     prefix = f"ovn-{message.values.get('chassis', '')[:6]}-"  # a tunnel is named after its chassis
     return (

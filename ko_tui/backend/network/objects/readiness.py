@@ -163,11 +163,16 @@ def _fails_with_nodes(model: Model, item: TypedObject) -> bool:
 def _with_cause(model: Model, problem: Unready, item: TypedObject) -> Unready:
     """Return a problem with what is missing; else, if it has no reason, with a parent, its address or the log."""
     if link := broken_link(model, item):
-        problem = replace(
-            problem, reason=tr("{kind} {name} does not exist", kind=link.kind, name=link.name), link=link
+        reason = tr("{kind} {name} does not exist", kind=link.kind, name=link.name)
+        fix = tr(
+            "Create {target} {refers_to}, or correct {field} of {kind} {name}.",
+            target=link.kind,
+            refers_to=link.name,
+            field=link.field,
+            kind=problem.subject.kind,
+            name=problem.subject.title,
         )
-        fix = tr("Create {target} {refers_to}, or correct {field} of {kind} {name}.", **problem.facts())
-        return replace(problem, fix=fix)
+        return replace(problem, reason=reason, link=link, fix=fix)
     if item.unready_reason:
         return problem
     for link in links_of(item):

@@ -35,18 +35,21 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
 
     @property
     def group(self) -> Hashable:
-        return type(self), self.is_doubtful, self.family, self.subject.endpoint.switch
+        return type(self), self.is_doubtful, self.family, self.subnet
 
     @property
     def label(self) -> str:
         return self.subject.endpoint.vm_key
 
+    @property
+    def subnet(self) -> str:
+        return self.subject.endpoint.switch
+
     def facts(self) -> dict[str, object]:
-        port = self.subject.endpoint
         return super().facts() | {
             "vm": self.label,
-            "subnet": port.switch,
-            "provider": port.provider,
+            "subnet": self.subnet,
+            "provider": self.subject.endpoint.provider,
             UP_TO_GUEST: self.packet_effect is not Effect.STOPS,
         }
 

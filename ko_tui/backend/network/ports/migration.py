@@ -104,7 +104,7 @@ class Migrating(MigrationProblem, frozen=True):
 
 
 class Unfinished(MigrationProblem, frozen=True):
-    key = Migrating.key
+    key = "port.migrating"
     title = N_("The migration of VM {vm} has not finished")
     many = N_("The migrations of {count} VMs have not finished")
     brief = N_("its migration has not finished")

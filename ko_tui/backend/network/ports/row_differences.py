@@ -18,14 +18,22 @@ class PortDifference(Difference, frozen=True, kw_only=True):
 
     nic: Endpoint
 
+    @property
+    def node(self) -> str:
+        return self.nic.node
+
+    @property
+    def subnet(self) -> str:
+        return self.nic.switch
+
     def objects(self, model: Model) -> Iterable[ObjectKey]:
         return *super().objects(model), *((ADDRESS, word) for word in self.actual.split())
 
     def facts(self) -> dict[str, object]:
         nic = self.nic
         facts = {
-            "node": nic.node,
-            "subnet": nic.switch,
+            "node": self.node,
+            "subnet": self.subnet,
             "port": nic.lsp,
             "delete": nbctl_command("lsp-del", nic.lsp),
         }

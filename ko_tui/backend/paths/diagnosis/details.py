@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.doubts import STALE, doubts
+from ko_tui.backend.model.doubts import StaleData, doubts
 from ko_tui.backend.model.facts.static_routes import UnusedRoute, ignored_routes
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import noting_unread
@@ -77,7 +77,7 @@ def diagnose_in_detail(
         steps = _with_row_step(steps, trace, cause.cause)
     if difference is not None:
         steps = [NextStep(difference.key, difference.next_step), *steps]
-    stale = () if decision.deciding.key == STALE else doubts(model.cluster)
+    stale = () if isinstance(decision.deciding.fault, StaleData) else doubts(model.cluster)
     notes = (*filter(None, [difference, drift]), *route_notes, *unread, *stale)
     return Diagnosis(decision.hop, notes, [cause] if cause and cause.title else [], steps)
 

@@ -20,7 +20,11 @@ from ko_tui.backend.commands.ko.diagnose.check_groups import CheckGroup, run_gro
 from ko_tui.backend.commands.ko.diagnose.node_settings import NODE_CHECKERS, settings_groups
 from ko_tui.backend.commands.ko.diagnose.pinger import run_pingers, validate_targets
 from ko_tui.backend.commands.ko.diagnose.settings import DEFAULTS, DiagnoseSettings
-from ko_tui.backend.commands.ko.node_checks import needs_live_cluster, stopped
+from ko_tui.backend.commands.ko.node_checks import (
+    NeedsLiveCluster,
+    NodeCheck,
+    Stopped,
+)
 from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.consequences import blocked_by, with_connections
@@ -28,16 +32,53 @@ from ko_tui.backend.commands.status.followed import follow_nodes
 from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
+from ko_tui.backend.model.fault import Fault, Passed
 from ko_tui.backend.model.finding import Finding, OnFindings, Report, plain_facts, quiet, unread
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
-from ko_tui.texts.i18n import abbreviate, join, tr
+from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
 DiagnoseScope = Literal["all", "node", "subnet", "IPPorts"]
 MAX_EXAMPLES = 3
+
+
+class SubnetSummary(Passed, frozen=True):
+    key = "subnet.addresses"
+    title = N_("Subnet {name}")
+    evidence = N_("{cidr} in VPC {vpc}; free addresses: {free}")
+    name: str
+    cidr: str
+    vpc: str
+    free: float | str
+
+    @property
+    def about(self) -> str:
+        return self.name
+
+
+class ConnectionsSkipped(Fault, frozen=True):
+    key = "connection.skipped"
+    severity = Severity.SKIPPED
+    title = N_("Connections from pods")
+    evidence: str
+
+
+class Interfaces(NodeCheck, frozen=True):
+    key = "interface.errors"
+    title = N_("Open vSwitch interfaces")
+    evidence = N_("no errors")
+    interfaces: str = ""
+
+    def facts(self) -> dict[str, object]:
+        return plain_facts(super().facts())
+
+
+class LeftoverInterfaces(Interfaces, frozen=True):
+    severity = Severity.INFO
+    evidence = "{interfaces}"
+    advice = N_("Left over from deleted pods; kube-ovn-cni should have removed them.")
 
 
 def diagnose(
@@ -88,9 +129,9 @@ def diagnose(
         groups = settings_groups(cluster, nodes, report.checks, silent, cancel)
         report.checks += run_groups(groups, on_checks, cancel)[0]
     if cancel is not None and cancel.cancelled:
-        add([stopped(tr("stopped before all checks had run"))])
+        add([Finding.of(Stopped())])
     elif not cluster.live:
-        add([needs_live_cluster(join(", ", [*not_saved, PINGER]))])
+        add([Finding.of(NeedsLiveCluster(join(", ", [*not_saved, PINGER])))])
     else:
         node = target if scope == "node" else ""
         run_pingers(
@@ -139,10 +180,7 @@ def subnet_summary(subnet: Subnet) -> Finding:
     """Return the CIDR and the VPC of a subnet, and how many addresses it reports as free."""
     counts = (subnet.status.v4_available_ips, subnet.status.v6_available_ips)
     free = next((count for count in counts if count is not None), "?")
-    facts = {"name": subnet.name, "cidr": subnet.spec.cidr_block, "vpc": subnet.vpc, "free": free}
-    title = tr("Subnet {name}", **facts)
-    evidence = tr("{cidr} in VPC {vpc}; free addresses: {free}", **facts)
-    return untyped_finding(Severity.OK, "subnet.addresses", title, evidence, object=subnet.name, facts=facts)
+    return Finding.of(SubnetSummary(subnet.name, subnet.spec.cidr_block, subnet.vpc, free))
 
 
 def _cluster_groups(
@@ -160,10 +198,7 @@ def _cluster_groups(
         checks = [*health.findings, *starmap(unread, health.not_read), *passed_checks(health)]
         checks += blocked_by(connections, "Subnet", subnet)
         if connections.not_checked and not connections.is_error:
-            title = tr("Connections from pods")
-            checks.append(
-                untyped_finding(Severity.SKIPPED, "connection.skipped", title, connections.not_checked)
-            )
+            checks.append(Finding.of(ConnectionsSkipped(connections.not_checked)))
         return checks
 
     return [
@@ -204,17 +239,9 @@ def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) ->
     leftovers = [
         f"{row['name']}: {row['error']}" for row in interfaces if row["error"] and _pod_of(row) not in cut_off
     ]
-    if cut_off and not leftovers:
-        return []
-    seen = abbreviate(leftovers, MAX_EXAMPLES, "; ")
-    facts = plain_facts({"interfaces": seen})
-    result = partial(
-        untyped_finding, key="interface.errors", title=tr("Open vSwitch interfaces"), object=node
-    )
-    if not leftovers:
-        return [result(Severity.OK, evidence=tr("no errors"), facts=facts)]
-    advice = tr("Left over from deleted pods; kube-ovn-cni should have removed them.")
-    return [result(Severity.INFO, evidence=seen, next_step=advice, facts=facts)]
+    if leftovers:
+        return [Finding.of(LeftoverInterfaces(node, abbreviate(leftovers, MAX_EXAMPLES, "; ")))]
+    return [] if cut_off else [Finding.of(Interfaces(node))]
 
 
 def _pods_without_device(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[str]:

@@ -2,7 +2,6 @@
 
 import os
 from collections.abc import Sequence
-from functools import partial
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import SYSTEM_NAMESPACE
@@ -19,25 +18,49 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.backend.model.facts.controller import predates
 from ko_tui.backend.model.facts.rollout_state import rollout_of
+from ko_tui.backend.model.fault import Fault, Passed
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
 CLUSTER_ROLES = Resource("rbac.authorization.k8s.io", "v1", "clusterroles", False)
 _CORE_CRDS = ("vpcs", "subnets", "ips", "vlans", "provider-networks")  # every release has these
 
 
+class CrdCheck(Fault, frozen=True):
+    key = "kinds.missing"
+    title = N_("kubeovn.io CRDs")
+
+
+class CrdsForbidden(CrdCheck, frozen=True):
+    severity = Severity.SKIPPED
+    evidence = N_("listing kinds is not allowed")
+    advice: str
+
+
+class MissingCrds(CrdCheck, frozen=True):
+    evidence = N_("missing: {missing}")
+    advice = N_("Install the CRDs.")
+    missing: str
+
+
+class InstalledCrds(CrdCheck, frozen=True):
+    severity = Severity.OK
+    missing: str
+    number: int
+
+    @property
+    def evidence(self) -> str:
+        return self.fill(N_("not in this release: {missing}") if self.missing else N_("all {number} present"))
+
+
 def check_crds(cluster: Cluster) -> list[Finding]:
     """Check that the API server has the kinds of Kube-OVN."""
-    result = partial(untyped_finding, key="kinds.missing", title=tr("kubeovn.io CRDs"))
     try:
         installed = {crd.name for crd in cluster.source.list(CRDS).items}
     except ForbiddenError as error:
-        return [
-            result(Severity.SKIPPED, evidence=tr("listing kinds is not allowed"), next_step=error.next_step)
-        ]
+        return [Finding.of(CrdsForbidden(error.next_step))]
     kinds = [kind for kind in KUBE_OVN_KINDS.values() if not predates(cluster, kind)]
     missing = [
         kind.resource.plural
@@ -45,13 +68,32 @@ def check_crds(cluster: Cluster) -> list[Finding]:
         if f"{kind.resource.plural}.{kind.resource.group}" not in installed
     ]
     if missing_core := [name for name in missing if name in _CORE_CRDS]:
-        names = ", ".join(missing_core)
-        evidence = tr("missing: {missing}", missing=names)
-        advice = tr("Install the CRDs.")
-        return [result(Severity.WARNING, evidence=evidence, next_step=advice, facts={"missing": names})]
-    facts = {"missing": ", ".join(missing), "number": len(kinds)}
-    evidence = tr("not in this release: {missing}" if missing else "all {number} present", **facts)
-    return [result(Severity.OK, evidence=evidence, facts=facts)]
+        return [Finding.of(MissingCrds(", ".join(missing_core)))]
+    return [Finding.of(InstalledCrds(", ".join(missing), len(kinds)))]
+
+
+class NeededObject(Passed, frozen=True):
+    key = "account.missing"
+    title = "{plural} {name}"
+    evidence = N_("present")
+    plural: str
+    name: str
+
+
+class MissingObject(NeededObject, frozen=True):
+    severity = Severity.WARNING
+    evidence = N_("missing")
+    advice = N_("Kube-OVN's pods cannot run without it.")
+
+
+class MissingDnsService(MissingObject, frozen=True):
+    severity = Severity.INFO
+    advice = N_("The DNS Service may have another name (coredns).")
+
+
+class ObjectForbidden(NeededObject, frozen=True):
+    severity = Severity.SKIPPED
+    evidence: str
 
 
 def check_accounts(cluster: Cluster) -> list[Finding]:
@@ -66,54 +108,81 @@ def check_accounts(cluster: Cluster) -> list[Finding]:
 
 
 def _check_exists(cluster: Cluster, resource: Resource, namespace: str, name: str) -> Finding:
-    facts = {"plural": resource.plural, "name": name}
-    result = partial(untyped_finding, key="account.missing", title=f"{resource.plural} {name}", facts=facts)
     try:
         cluster.source.get(resource, namespace, name)
     except NotFoundError:
-        if name == "kube-dns":
-            advice = tr("The DNS Service may have another name (coredns).")
-            return result(Severity.INFO, evidence=tr("missing"), next_step=advice)
-        advice = tr("Kube-OVN's pods cannot run without it.")
-        return result(Severity.WARNING, evidence=tr("missing"), next_step=advice)
+        missing = MissingDnsService if name == "kube-dns" else MissingObject
+        return Finding.of(missing(resource.plural, name))
     except ForbiddenError as error:
-        return result(Severity.SKIPPED, evidence=error.what)
-    return result(Severity.OK, evidence=tr("present"))
+        return Finding.of(ObjectForbidden(resource.plural, name, error.what))
+    return Finding.of(NeededObject(resource.plural, name))
+
+
+class WorkloadCheck(Fault, frozen=True):
+    key = "workload.available"
+    severity = Severity.SKIPPED
+    title = "{name}"
+    name: str
+
+
+class SkippedByOption(WorkloadCheck, frozen=True):
+    evidence = N_("--skip-kube-proxy is set")
+    not_in_facts = ("name",)
+
+
+class SkippedByVariable(WorkloadCheck, frozen=True):
+    evidence = N_("WITHOUT_KUBE_PROXY is set")
+
+
+class WorkloadForbidden(WorkloadCheck, frozen=True):
+    evidence: str
+
+
+class Replicas(WorkloadCheck, frozen=True):
+    severity = Severity.OK
+    evidence = N_("{available} of {wanted} available")
+    available: int
+    wanted: int
+    namespace: str = SYSTEM_NAMESPACE
+
+
+class FewReplicas(Replicas, frozen=True):
+    severity = Severity.WARNING
+    advice = N_("kubectl -n {namespace} get pods -o wide | grep {name}")
+
+
+class CoreDnsAbsent(Fault, frozen=True):
+    key = "absent.coredns"
+    severity = Severity.SKIPPED
+    title = "coredns"
+    evidence = N_("no Deployment or DaemonSet of this name, so its replicas are not checked")
+
+
+class KubeProxyAbsent(Passed, frozen=True):
+    key = "absent.kube-proxy"
+    title = "kube-proxy"
+    evidence = N_("no DaemonSet of this name: Services are served by another program, or by Kube-OVN alone")
 
 
 def check_system_workloads(cluster: Cluster, *, skips_kube_proxy: bool = False) -> list[Finding]:
     """Check CoreDNS and kube-proxy. WITHOUT_KUBE_PROXY=true skips the second, as it does in kubectl ko."""
-    no_dns = tr("no Deployment or DaemonSet of this name, so its replicas are not checked")
-    no_proxy = tr("no DaemonSet of this name: Services are served by another program, or by Kube-OVN alone")
     dns = _check_workload(cluster, "coredns", (DEPLOYMENTS, DAEMONSETS))
-    if skips_kube_proxy:
-        skipped = tr("--skip-kube-proxy is set")
-        proxy: Finding | None = untyped_finding(Severity.SKIPPED, "workload.available", "kube-proxy", skipped)
-    else:
-        proxy = _check_workload(cluster, "kube-proxy", (DAEMONSETS,))
-    return [
-        dns or untyped_finding(Severity.SKIPPED, "absent.coredns", "coredns", no_dns),
-        proxy or untyped_finding(Severity.OK, "absent.kube-proxy", "kube-proxy", no_proxy),
-    ]
+    name = "kube-proxy"
+    proxy = SkippedByOption(name) if skips_kube_proxy else _check_workload(cluster, name, (DAEMONSETS,))
+    return [Finding.of(dns or CoreDnsAbsent()), Finding.of(proxy or KubeProxyAbsent())]
 
 
-def _check_workload(cluster: Cluster, name: str, resources: Sequence[Resource]) -> Finding | None:
+def _check_workload(cluster: Cluster, name: str, resources: Sequence[Resource]) -> WorkloadCheck | None:
     """Check the workload ``name``, of the first of ``resources`` that has one. Return None if none has."""
-    result = partial(untyped_finding, key="workload.available", title=name, facts={"name": name})
     if name == "kube-proxy" and os.environ.get("WITHOUT_KUBE_PROXY") == "true":
-        return result(Severity.SKIPPED, evidence=tr("WITHOUT_KUBE_PROXY is set"))
+        return SkippedByVariable(name)
     for resource in resources:
         try:
             rollout = rollout_of(cluster.source.get(resource, SYSTEM_NAMESPACE, name), resource)
         except NotFoundError:
             continue
         except ForbiddenError as error:
-            return result(Severity.SKIPPED, evidence=error.what)
-        counts = {"available": rollout.available, "wanted": rollout.desired}
-        facts = {"name": name, **counts, "namespace": SYSTEM_NAMESPACE}
-        evidence = tr("{available} of {wanted} available", **counts)
-        if rollout.available >= max(rollout.desired, 1):
-            return result(Severity.OK, evidence=evidence, facts=facts)
-        advice = tr("kubectl -n {namespace} get pods -o wide | grep {name}", **facts)
-        return result(Severity.WARNING, evidence=evidence, next_step=advice, facts=facts)
+            return WorkloadForbidden(name, error.what)
+        replicas = Replicas if rollout.available >= max(rollout.desired, 1) else FewReplicas
+        return replicas(name, rollout.available, rollout.desired)
     return None

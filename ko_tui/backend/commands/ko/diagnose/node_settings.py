@@ -11,16 +11,32 @@ from ko_tui.backend.commands.ko import env_check
 from ko_tui.backend.commands.ko.diagnose.check_groups import CheckGroup
 from ko_tui.backend.commands.ko.node_checks import NodeChecker
 from ko_tui.backend.commands.ko.tuning import query as tuning
+from ko_tui.backend.model.fault import Category, Fault
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import Merged
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 
 NODE_CHECKERS: dict[str, NodeChecker] = {
     "env-check": env_check.check_node,
     "tuning check": tuning.check_settings,
 }
+
+
+class SettingsLeftOut(Fault, frozen=True):
+    key = "settings.left_out"
+    severity = Severity.SKIPPED
+    title = N_("Node settings")
+    evidence = N_("not checked in strict mode")
+    advice = N_("Start ko-tui without --read-only-strict.")
+
+
+class SomeSettingsLeftOut(SettingsLeftOut, frozen=True):
+    evidence = N_("not checked on {left:,} of {total:,} nodes")
+    advice = N_("To check every node, run ko-tui env-check and ko-tui tuning check.")
+    left: int
+    total: int
 
 
 def settings_groups(
@@ -36,7 +52,7 @@ def settings_groups(
     such a problem is not reported again.
     """
     if cluster.options.mode == "strict":
-        return [_left_out(tr("not checked in strict mode"), tr("Start ko-tui without --read-only-strict."))]
+        return [_left_out(SettingsLeftOut())]
     reported = _problems(earlier)
     suspects = {name for _, name in reported}
     limit = NodeLimit(cluster)
@@ -46,7 +62,7 @@ def settings_groups(
         checks = silent.call(
             node, lambda: checker(cluster, node, cluster.node_container(node, PLAIN_READ), cancel)
         )
-        return [check for check in checks if (check.key, node) not in reported]
+        return [check for check in checks if (check.fault.category, node) not in reported]
 
     groups = [
         CheckGroup(name, partial(run, checker, node), node)
@@ -54,25 +70,20 @@ def settings_groups(
         for name, checker in NODE_CHECKERS.items()
     ]
     if left := len(limit.left_out):
-        evidence = tr("not checked on {left:,} of {total:,} nodes", left=left, total=len(nodes))
-        advice = tr("To check every node, run ko-tui env-check and ko-tui tuning check.")
-        groups.append(_left_out(evidence, advice, left=left, total=len(nodes)))
+        groups.append(_left_out(SomeSettingsLeftOut(left, len(nodes))))
     return groups
 
 
-def _problems(findings: Sequence[Finding]) -> set[tuple[str, str]]:
-    """Return (key, object) for each warning or critical finding. A merged finding has several objects."""
+def _problems(findings: Sequence[Finding]) -> set[tuple[Category, str]]:
+    """Return the category and object of each warning or critical finding. A merged finding has several objects."""
     return {
-        (finding.key, name)
-        for finding in findings
+        (finding.fault.category, name)
+        for finding, merged in ((finding, finding.detail(Merged)) for finding in findings)
         if finding.severity in (Severity.CRITICAL, Severity.WARNING)
-        for name in (finding.object, *finding.facts.get("objects", ()))
+        for name in (finding.object, *(merged.objects if merged else ()))
     }
 
 
-def _left_out(evidence: str, advice: str, **facts: int) -> CheckGroup:
-    title = tr("Node settings")
-    finding = untyped_finding(
-        Severity.SKIPPED, "settings.left_out", title, evidence, next_step=advice, facts=facts
-    )
-    return CheckGroup(title, lambda: [finding])
+def _left_out(fault: SettingsLeftOut) -> CheckGroup:
+    finding = Finding.of(fault)
+    return CheckGroup(finding.title, lambda: [finding])

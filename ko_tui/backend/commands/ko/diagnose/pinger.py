@@ -10,10 +10,10 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import PINGER, rbac_command, runs_commands, tool_container
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import Cancel, NotInProfileError, ProgramStartError
+from ko_tui.backend.commands.ko.node_checks import NodeCheck
 from ko_tui.backend.model.facts.pinger_output import Probe, parse_probes
 from ko_tui.backend.model.finding import Finding, OnFindings, unread
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.addresses import is_plain_address
 from ko_tui.texts.i18n import N_, tr
@@ -22,6 +22,59 @@ from ko_tui.util.regex import regex
 PINGER_SECONDS = 120.0
 PINGER_PROGRAM = "/kube-ovn/kube-ovn-pinger"
 _TARGET = regex(r"^(tcp|udp)-(.+)-(\d{1,5})$")
+
+
+class PingerRun(NodeCheck, frozen=True):
+    key = "pinger.run"
+    title = N_("Pinger")
+
+
+class ProbesOff(PingerRun, frozen=True):
+    severity = Severity.SKIPPED
+    evidence = N_("no packets are sent in this mode")
+
+
+class NoPinger(PingerRun, frozen=True):
+    severity = Severity.INFO
+    evidence = N_("no kube-ovn-pinger runs here")
+
+
+class PingerNotReady(NoPinger, frozen=True):
+    evidence = N_("{pod} is not ready")
+    pod: str
+
+
+class NoPingerProgram(PingerRun, frozen=True):
+    severity = Severity.UNKNOWN
+    evidence = N_("this pod's image has no pinger at /kube-ovn/kube-ovn-pinger")
+
+
+class PingerExited(PingerRun, frozen=True):
+    severity = Severity.WARNING
+    evidence = N_("it exited with status {status}")
+    status: int
+
+
+class UnexpectedOutput(PingerRun, frozen=True):
+    severity = Severity.UNKNOWN
+    evidence = N_("unexpected output")
+
+
+class Ping(NodeCheck, frozen=True):
+    key = "pinger.reached"
+    title = N_("Pinger")
+    evidence = "{line}"
+    line: str
+
+
+class LossyPing(Ping, frozen=True):
+    """A first ping is often lost while a neighbour is resolved."""
+
+    severity = Severity.INFO
+
+
+class FailedPing(Ping, frozen=True):
+    severity = Severity.WARNING
 
 
 def run_pingers(
@@ -37,7 +90,7 @@ def run_pingers(
 ) -> None:
     """Run the pinger on ``node``, or on every node that is not ``silent``, and pass its checks to ``on_checks``."""
     if not probes or cluster.options.mode == "strict":
-        on_checks([_outcome(Severity.SKIPPED, "", N_("no packets are sent in this mode"))])
+        on_checks([Finding.of(ProbesOff(""))])
         return
     pods = [pod for pod in map(Pod, cluster.app_pods(PINGER)) if node in ("", pod.node)]
     on_checks(_missing_pingers(pods, node))
@@ -65,27 +118,15 @@ def run_pingers(
         on_checks([_error_check(cluster, pod, outcome)] if isinstance(outcome, KoError) else outcome)
 
 
-def _outcome(severity: Severity, node: str, evidence: str, **facts: object) -> Finding:
-    return untyped_finding(
-        severity, "pinger.run", tr("Pinger"), tr(evidence, **facts), object=node, facts=facts
-    )
-
-
 def _missing_pingers(pods: list[Pod], node: str) -> list[Finding]:
     if not pods:
-        return [_outcome(Severity.INFO, node, N_("no kube-ovn-pinger runs here"))]
-    return [
-        _outcome(Severity.INFO, pod.node, N_("{pod} is not ready"), pod=pod.name)
-        for pod in pods
-        if not runs_commands(pod)
-    ]
+        return [Finding.of(NoPinger(node))]
+    return [Finding.of(PingerNotReady(pod.node, pod.name)) for pod in pods if not runs_commands(pod)]
 
 
 def _error_check(cluster: Cluster, pod: Pod, error: KoError) -> Finding:
     if isinstance(error, ProgramStartError):
-        return _outcome(
-            Severity.UNKNOWN, pod.node, N_("this pod's image has no pinger at /kube-ovn/kube-ovn-pinger")
-        )
+        return Finding.of(NoPingerProgram(pod.node))
     if isinstance(error, NotInProfileError):
         command = rbac_command("probe", cluster.namespace, cluster.central_namespace)
         advice = tr("Apply the output of {command}, and move the user to its group.", command=command)
@@ -113,18 +154,12 @@ def _is_target(text: str) -> bool:
 def parse_pinger_output(text: str, exit_code: int | None, node: str) -> list[Finding]:
     """Return a check for each connection that the pinger of a node reports."""
     checks = [_probe_check(probe, node) for probe in parse_probes(text)]
-    if exit_code not in (0, None) and all(check.severity is Severity.OK for check in checks):
-        checks.append(
-            _outcome(Severity.WARNING, node, N_("it exited with status {status}"), status=exit_code)
-        )
-    return checks or [_outcome(Severity.UNKNOWN, node, N_("unexpected output"))]
+    if exit_code and all(check.severity is Severity.OK for check in checks):
+        checks.append(Finding.of(PingerExited(node, exit_code)))
+    return checks or [Finding.of(UnexpectedOutput(node))]
 
 
 def _probe_check(probe: Probe, node: str) -> Finding:
-    """Return the check of one test. A first ping is often lost while a neighbour is resolved, so that is a note."""
-    severity = Severity.INFO if probe.lost else Severity.OK
     if probe.has_failed:
-        severity = Severity.WARNING
-    return untyped_finding(
-        severity, "pinger.reached", tr("Pinger"), probe.text, object=node, facts={"line": probe.text}
-    )
+        return Finding.of(FailedPing(node, probe.text))
+    return Finding.of(LossyPing(node, probe.text) if probe.lost else Ping(node, probe.text))

@@ -1,11 +1,9 @@
 """Run ``diagnose`` with temporary targets for the pingers: a NodePort Service, and for a subnet a pod on each node."""
 
 from collections.abc import Sequence
-from functools import partial
 from pathlib import Path
 
 from msgspec import Struct, field
-from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import PINGER
@@ -20,17 +18,95 @@ from ko_tui.backend.commands.rollout import RolloutStuckError, Waiter
 from ko_tui.backend.commands.temporary.manifests import RUN_LABEL
 from ko_tui.backend.commands.temporary.run import TemporaryObjects, require_write_access
 from ko_tui.backend.model.facts.controller import controller_flags
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding, OnFindings, OnText, Report, plain_facts, quiet
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.addresses import ip_field
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.files import fill_manifests
 
 READY_SECONDS = 30.0
 LIFETIME_SECONDS = 1800.0
 MAX_TARGET_NODES = 50  # their addresses must fit into one command line
+
+
+class Creation(Fault, frozen=True):
+    key = "probe.created"
+    title = N_("Test objects")
+
+
+class CreationFailed(Creation, frozen=True):
+    evidence: str
+    advice: str
+
+
+class NodePort(Creation, frozen=True):
+    severity = Severity.OK
+    evidence = N_("port {port} on every node")
+    port: int
+    tried: int
+    nodes: int
+
+
+class PartlyTestedNodePort(NodePort, frozen=True):
+    severity = Severity.INFO
+    evidence = N_("port {port} on every node; only {tried} of {nodes} nodes are tested")
+
+
+class Server(Fault, frozen=True):
+    """It is ``about`` the node of a server, or the subnet of all."""
+
+    key = "probe.server"
+    title = N_("Test server")
+    about: str
+
+
+class ServersStuck(Server, frozen=True):
+    evidence: str
+
+
+class NoServers(Server, frozen=True):
+    evidence = N_("The DaemonSet has no pods.")
+    advice = N_("Check why: kubectl get events -n {namespace}")
+    namespace: str
+
+
+class ServerNotReady(NoServers, frozen=True):
+    evidence = N_("is not ready")
+    not_in_facts = ("namespace",)
+
+
+class ServerWithoutAddress(ServerNotReady, frozen=True):
+    advice = N_("Check that the pods get an address in the subnet. See the events and log of kube-ovn-cni.")
+
+
+class UntestedServer(Server, frozen=True):
+    severity = Severity.SKIPPED
+    evidence = N_("not tested: the limit is {most} nodes")
+    most: int
+
+
+class ListeningServer(Server, frozen=True):
+    severity = Severity.OK
+    evidence = N_("listening on {addresses}")
+    addresses: str
+
+
+class Removal(Fault, frozen=True):
+    key = "probe.removed"
+    severity = Severity.OK
+    title = N_("Test objects")
+    evidence = N_("all created objects were removed")
+
+
+class FailedRemoval(Removal, frozen=True):
+    severity = Severity.WARNING
+    advice = N_("To remove it, run ko-tui --allow-write cleanup.")
+    evidence: str
+
+    def facts(self) -> dict[str, object]:
+        return plain_facts({"left": self.evidence})
 
 
 class ProbePlan(Struct, frozen=True):
@@ -156,7 +232,7 @@ def diagnose_with_probes(
             left = "; ".join(objects.left)
             on_text(tr("left in the cluster: {left}; ko-tui --allow-write cleanup removes it", left=left))
         raise
-    removal = _removal_checks(objects.left)
+    removal = [Finding.of(FailedRemoval(item)) for item in objects.left] or [Finding.of(Removal())]
     on_checks(removal)
     return Report(report.title, [*targets.checks, *report.checks, *removal])
 
@@ -181,7 +257,7 @@ def create_targets(
         if cancel.cancelled:
             raise
         problem = join(": ", (tr(error.title), error.what))
-        targets.checks.append(replace(_creation_check(Severity.WARNING, problem), next_step=error.next_step))
+        targets.checks.append(Finding.of(CreationFailed(problem, error.next_step)))
     return targets
 
 
@@ -191,12 +267,8 @@ def _add_node_ports(targets: ProbeTargets, service: Service, node_ips: Sequence[
     port = service.ports[0].node_port if service.ports else 0
     tried = node_ips[:MAX_TARGET_NODES]
     targets.addresses += [f"tcp-{ip}-{port}" for ips in tried for ip in ips if ip_field(ip) in families]
-    facts = {"port": port, "tried": len(tried), "nodes": len(node_ips)}
-    if len(tried) == len(node_ips):
-        targets.checks.append(_creation_check(Severity.OK, tr("port {port} on every node", **facts), **facts))
-    else:
-        evidence = tr("port {port} on every node; only {tried} of {nodes} nodes are tested", **facts)
-        targets.checks.append(_creation_check(Severity.INFO, evidence, **facts))
+    created = NodePort if len(tried) == len(node_ips) else PartlyTestedNodePort
+    targets.checks.append(Finding.of(created(port, len(tried), len(node_ips))))
 
 
 def _wait_for_servers(
@@ -206,31 +278,25 @@ def _wait_for_servers(
     try:
         on_text(str(Waiter(cluster, READY_SECONDS, cancel, on_text).rollout(DAEMONSETS, daemonset)))
     except RolloutStuckError as error:
-        return [_server_check(Severity.WARNING, plan.argument, error.what)]
+        return [Finding.of(ServersStuck(plan.argument, error.what))]
     return []
 
 
 def _add_servers(targets: ProbeTargets, plan: ProbePlan, pods: Sequence[Pod]) -> None:
-    if (
-        not pods
-    ):  # a rollout also succeeds if a quota, Pod Security or the node selection allows no pod at all
-        evidence = tr("The DaemonSet has no pods.")
-        advice = tr("Check why: kubectl get events -n {namespace}", namespace=plan.namespace)
-        targets.checks.append(
-            _server_check(Severity.WARNING, plan.argument, evidence, advice, namespace=plan.namespace)
-        )
+    # A rollout also succeeds if a quota, Pod Security or the node selection allows no pod at all.
+    if not pods:
+        targets.checks.append(Finding.of(NoServers(plan.argument, plan.namespace)))
     tried = 0
     for pod in pods:
         if not pod.is_ready or not pod.ips:
-            targets.checks.append(_unready_server_check(pod, plan.namespace))
+            unready = ServerNotReady if pod.ips else ServerWithoutAddress
+            targets.checks.append(Finding.of(unready(pod.node, plan.namespace)))
             continue
         tried += 1
         if tried > MAX_TARGET_NODES:
-            evidence = tr("not tested: the limit is {most} nodes", most=MAX_TARGET_NODES)
-            targets.checks.append(_server_check(Severity.SKIPPED, pod.node, evidence, most=MAX_TARGET_NODES))
+            targets.checks.append(Finding.of(UntestedServer(pod.node, MAX_TARGET_NODES)))
             continue
-        evidence = tr("listening on {addresses}", addresses=pod.ips)
-        targets.checks.append(_server_check(Severity.OK, pod.node, evidence, addresses=", ".join(pod.ips)))
+        targets.checks.append(Finding.of(ListeningServer(pod.node, ", ".join(pod.ips))))
         for ip in pod.ips[:2]:
             targets.addresses += [f"tcp-{ip}-{plan.settings.tcp_port}", f"udp-{ip}-{plan.settings.udp_port}"]
 
@@ -252,33 +318,3 @@ def probe_manifests(objects: TemporaryObjects, plan: ProbePlan) -> list[JsonObje
         args=["--enable-verbose-conn-check=true", *ports, *plan.options],
         tcp=plan.settings.tcp_port,
     )
-
-
-def _creation_check(severity: Severity, evidence: str, **facts: object) -> Finding:
-    return untyped_finding(severity, "probe.created", tr("Test objects"), evidence, facts=facts)
-
-
-def _server_check(severity: Severity, name: str, evidence: str, advice: str = "", **facts: object) -> Finding:
-    return untyped_finding(severity, "probe.server", tr("Test server"), evidence, "", advice, name, facts)
-
-
-def _unready_server_check(pod: Pod, namespace: str) -> Finding:
-    """Return the warning for a server that is not ready. Suspect the subnet only if its pod has no address."""
-    if pod.ips:
-        advice = tr("Check why: kubectl get events -n {namespace}", namespace=namespace)
-    else:
-        advice = tr(
-            "Check that the pods get an address in the subnet. See the events and log of kube-ovn-cni."
-        )
-    return _server_check(Severity.WARNING, pod.node, tr("is not ready"), advice)
-
-
-def _removal_checks(left: Sequence[str]) -> list[Finding]:
-    result = partial(untyped_finding, key="probe.removed", title=tr("Test objects"))
-    if not left:
-        return [result(Severity.OK, evidence=tr("all created objects were removed"))]
-    advice = tr("To remove it, run ko-tui --allow-write cleanup.")
-    return [
-        result(Severity.WARNING, evidence=item, next_step=advice, facts=plain_facts({"left": item}))
-        for item in left
-    ]

@@ -14,6 +14,8 @@ from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ko.tcpdump.merger import PacketMerger
 from ko_tui.backend.commands.ko.tcpdump.options import TimeFormat, translate_options
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Result, argument, option
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.logical_ports import adjacent_port, find_port, port_owner, provider_interface
 from ko_tui.backend.model.names.lookup import find_nic
 from ko_tui.backend.model.packets.capture import (
@@ -27,7 +29,6 @@ from ko_tui.backend.model.packets.decode import EndpointPacket
 from ko_tui.backend.model.packets.pcap import PcapWriter
 from ko_tui.backend.model.packets.targets import check_interface
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.arguments import OUTPUT
@@ -45,6 +46,14 @@ class ListedPacket(Struct, frozen=True):
     captured: EndpointPacket
     first_time: float
     previous_time: float
+
+
+class CaptureFailed(Fault, frozen=True):
+    """The capture at an endpoint has failed."""
+
+    key = "capture.failed"
+    severity = Severity.UNKNOWN
+    title: str
 
 
 class Tcpdump(Query[Result], frozen=True):
@@ -137,7 +146,7 @@ class Tcpdump(Query[Result], frozen=True):
         output.close()
         for problem in problems:
             frontend.note(problem)
-        findings = [untyped_finding(Severity.UNKNOWN, "capture.failed", problem) for problem in problems]
+        findings = [Finding.of(CaptureFailed(problem)) for problem in problems]
         return Result(ok=None if problems else True, findings=findings)
 
     def _first_endpoint(self, cluster: Cluster) -> tuple[str, str]:

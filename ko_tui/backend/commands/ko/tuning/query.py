@@ -2,38 +2,35 @@
 
 import re
 from collections.abc import Iterable, Iterator
-from functools import partial
 from typing import Annotated, Any, ClassVar, Literal
-
-from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.all_nodes import node_runner
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, lacks_file, require_success
 from ko_tui.backend.access.source import Cancel, PodRef, ProgramStartError
-from ko_tui.backend.commands.ko.node_checks import check_all_nodes
+from ko_tui.backend.commands.ko.node_checks import NodeCheck, check_all_nodes
 from ko_tui.backend.commands.ko.tuning.kernel_modules import module_plan, remove_module
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Write, argument, option
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.model.facts.routes import Link, parse_links
 from ko_tui.backend.model.facts.switch_ports import encap_settings
 from ko_tui.backend.model.facts.tunnel_devices import mtu_facts
+from ko_tui.backend.model.fault import Passed
 from ko_tui.backend.model.finding import Finding, Report, quiet, unread
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import SmallMtu
 from ko_tui.errors import UsageError
-from ko_tui.texts.i18n import N_, for_shell, join, tr
+from ko_tui.texts.i18n import N_, for_shell, tr
 from ko_tui.util.regex import regex
 
 GOVERNOR_FILE = "/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"
 _GET_SETTINGS = ("ovs-vsctl", "--timeout=10", "get", "Open_vSwitch", ".", "other_config", "external_ids")
 _OFFLOAD_ADVICE = {
-    "offload.tx-udp_tnl-segmentation": N_("Without it, the CPU has to segment tunnelled packets."),
-    "offload.generic-receive-offload": N_("Without it, every packet is processed individually."),
+    "tx-udp_tnl-segmentation": N_("Without it, the CPU has to segment tunnelled packets."),
+    "generic-receive-offload": N_("Without it, every packet is processed individually."),
 }
 _DEVICE_NAME = regex(r"^[A-Za-z0-9_.-]{1,15}$")
 
@@ -46,6 +43,11 @@ TuningAction = Literal[
     "local-install-stt",
     "remove-stt",
 ]
+
+
+class ModuleRemoved(Passed, frozen=True):
+    key = "module.removed"
+    title = N_("The module was removed")
 
 
 class Tuning(Query[ReportResult], frozen=True):
@@ -91,8 +93,7 @@ class Tuning(Query[ReportResult], frozen=True):
         for problem in problems:
             frontend.note(problem)
         failures = [unread(self.action, problem) for problem in problems]
-        removed = untyped_finding(Severity.OK, "module.removed", tr("The module was removed"))
-        return report_result(Report(self.action, failures or [removed]))
+        return report_result(Report(self.action, failures or [Finding.of(ModuleRemoved())]))
 
 
 def tuning_check(cluster: Cluster, *, cancel: Cancel | None = None) -> Report:
@@ -118,7 +119,7 @@ def check_settings(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | No
             return None
 
     if (governor := read(cni, "cat", GOVERNOR_FILE)) is not None:
-        checks.append(_cpu_governor(governor.strip(), node))
+        checks.append(Finding.of(_cpu_governor(governor.strip(), node)))
     settings = read(cluster.ovs(node), *_GET_SETTINGS)
     addresses = read(cni, "ip", "addr", "show")
     if settings is None or addresses is None:
@@ -127,16 +128,18 @@ def check_settings(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | No
     links = parse_links(addresses)
     nic = _tunnel_nic(links, encap.get("ip", ""))
     if nic and (rings := read(cni, "ethtool", "-g", nic)) is not None:
-        checks.append(_ring_buffers(rings, nic, node))
+        checks.append(Finding.of(_ring_buffers(rings, nic, node)))
     if nic and (features := read(cni, "ethtool", "-k", nic)):
         checks += _offloads(features, nic, node)
     checks.append(_mtu(mtu_facts(links, nic, encap.get("type", "geneve")), node))
-    value = settings.partition("\n")[0].strip()
-    title = tr("Open vSwitch settings")
-    checks.append(
-        untyped_finding(Severity.OK, "ovs.other_config", title, value, object=node, facts={"value": value})
-    )
-    return checks
+    return [*checks, Finding.of(SwitchSettings(node, settings.partition("\n")[0].strip()))]
+
+
+class SwitchSettings(NodeCheck, frozen=True):
+    key = "ovs.other_config"
+    title = N_("Open vSwitch settings")
+    evidence = "{value}"
+    value: str
 
 
 def _tunnel_nic(links: Iterable[Link], address: str) -> str:
@@ -145,33 +148,65 @@ def _tunnel_nic(links: Iterable[Link], address: str) -> str:
     return name if _DEVICE_NAME.match(name) else ""
 
 
-def _cpu_governor(governor: str, node: str) -> Finding:
-    result = partial(untyped_finding, key="cpu.governor", title=tr("CPU frequency governor"), object=node)
+class GovernorCheck(NodeCheck, frozen=True):
+    key = "cpu.governor"
+    title = N_("CPU frequency governor")
+
+
+class NoGovernor(GovernorCheck, frozen=True):
+    severity = Severity.SKIPPED
+    evidence = N_("no frequency scaling here (a virtual machine?)")
+
+
+class Governor(GovernorCheck, frozen=True):
+    evidence = "{value}"
+    value: str
+
+
+class SlowGovernor(Governor, frozen=True):
+    severity = Severity.INFO
+    advice = N_("Set it to performance: cpupower frequency-set -g performance.")
+
+
+def _cpu_governor(governor: str, node: str) -> NodeCheck:
     if not governor:
-        return result(Severity.SKIPPED, evidence=tr("no frequency scaling here (a virtual machine?)"))
-    if governor == "performance":
-        return result(Severity.OK, evidence=governor, facts={"value": governor})
-    advice = tr("Set it to performance: cpupower frequency-set -g performance.")
-    return result(Severity.INFO, evidence=governor, next_step=advice, facts={"value": governor})
+        return NoGovernor(node)
+    return Governor(node, governor) if governor == "performance" else SlowGovernor(node, governor)
 
 
-def _ring_buffers(output: str, nic: str, node: str) -> Finding:
+class RingCheck(NodeCheck, frozen=True):
+    key = "nic.ring"
+    title = N_("Ring buffers")
+    nic: str
+
+
+class RingsNotReported(RingCheck, frozen=True):
+    severity = Severity.SKIPPED
+    evidence = N_("{nic}: not reported")
+
+
+class Rings(RingCheck, frozen=True):
+    evidence = N_("{nic}: at their maximum")
+    low: str = ""
+
+
+class SmallRings(Rings, frozen=True):
+    evidence = N_("{nic}: {low}")
+    advice = N_("Raise them on busy nodes: ethtool -G {nic} rx N tx N.")
+
+
+def _ring_buffers(output: str, nic: str, node: str) -> NodeCheck:
     """Check the output of ``ethtool -g``, which has the maximums first and then the current settings."""
-    result = partial(untyped_finding, key="nic.ring", title=tr("Ring buffers"), object=node)
     maximums, _, current = output.partition("Current hardware settings")
     limits = _ring_sizes(maximums)
     if not limits:
-        return result(Severity.SKIPPED, evidence=tr("{nic}: not reported", nic=nic), facts={"nic": nic})
+        return RingsNotReported(node, nic)
     too_small = [
         tr("{which} {size} of {limit}", which=direction, size=size, limit=limits[direction])
         for direction, size in _ring_sizes(current).items()
         if size < limits.get(direction, 0)
     ]
-    facts = {"nic": nic, "low": ", ".join(too_small)}
-    if not too_small:
-        return result(Severity.OK, evidence=tr("{nic}: at their maximum", nic=nic), facts=facts)
-    advice = tr("Raise them on busy nodes: ethtool -G {nic} rx N tx N.", nic=nic)
-    return result(Severity.OK, evidence=tr("{nic}: {low}", **facts), next_step=advice, facts=facts)
+    return SmallRings(node, nic, ", ".join(too_small)) if too_small else Rings(node, nic)
 
 
 def _ring_sizes(section: str) -> dict[str, int]:
@@ -180,26 +215,51 @@ def _ring_sizes(section: str) -> dict[str, int]:
     }
 
 
-def _offloads(output: str, nic: str, node: str) -> Iterator[Finding]:
+class Offload(NodeCheck, frozen=True):
+    key_titles = tuple((f"offload.{name}", name) for name in _OFFLOAD_ADVICE)
+    evidence = "{nic}: {state}"
+    title: str
+    nic: str
+    state: str
+
+    @property
+    def key(self) -> str:
+        return f"offload.{self.title}"
+
+    @property
+    def advice(self) -> str:
+        return "" if self.state == "on" else tr(_OFFLOAD_ADVICE[self.title])
+
+
+def _offloads(output: str, nic: str, node: str) -> list[Finding]:
     """Check the output of ``ethtool -k``."""
     states = dict(re.findall(r"^\s*([\w-]+): (on|off)", output, re.MULTILINE))
-    for key, advice in _OFFLOAD_ADVICE.items():
-        name = key.removeprefix("offload.")
-        if state := states.get(name):
-            facts = {"nic": nic, "state": state}
-            check = untyped_finding(
-                Severity.OK, key, name, join(": ", (nic, state)), object=node, facts=facts
-            )
-            yield check if state == "on" else replace(check, next_step=tr(advice))
+    return [Finding.of(Offload(node, name, nic, states[name])) for name in _OFFLOAD_ADVICE if name in states]
+
+
+class TunnelMtu(NodeCheck, frozen=True):
+    key = "mtu.ovn0"
+    title = N_("MTU of ovn0")
+    evidence = N_("{inner} over {nic} with {outer}")
+    inner: int
+    nic: str
+    outer: int
+    highest: int
+
+    def facts(self) -> dict[str, object]:
+        return {"node": self.about, **super().facts()}
+
+
+class UnknownMtu(TunnelMtu, frozen=True):
+    severity = Severity.SKIPPED
+    evidence = N_("ovn0 or the tunnel's NIC was not found here")
 
 
 def _mtu(facts: dict[str, Any], node: str) -> Finding:
     """Check that the tunnel device can carry the largest packets of pods."""
-    result = partial(
-        untyped_finding, key=SmallMtu.key, title=tr("MTU of ovn0"), object=node, facts={"node": node, **facts}
-    )
-    if not (facts["inner"] and facts["outer"]):
-        return result(Severity.SKIPPED, evidence=tr("ovn0 or the tunnel's NIC was not found here"))
-    if facts["inner"] > facts["highest"]:
+    mtu = TunnelMtu(node, **facts)
+    if not (mtu.inner and mtu.outer):
+        return Finding.of(UnknownMtu(node, **facts))
+    if mtu.inner > mtu.highest:
         return finding_of(SmallMtu(NodeSubject.named(node), **facts), DEFAULT_NAMESPACE)
-    return result(Severity.OK, evidence=tr("{inner} over {nic} with {outer}", **facts))
+    return Finding.of(mtu)

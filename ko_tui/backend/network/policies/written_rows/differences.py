@@ -4,16 +4,17 @@ from collections.abc import Iterable
 from typing import Any, ClassVar, NamedTuple, Self
 
 from ko_tui.backend.access.objects import HasMetadata
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.model.path import AclPassage, PacketPath
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.difference import Difference, last_change
 from ko_tui.backend.network.policies.rows import ACL_ACTIONS, LOGGED_ACTIONS_ANNOTATION
 from ko_tui.ovn.addresses import in_networks
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, tr
 
 _RESET_GROUP = N_(
@@ -120,11 +121,35 @@ class PolicyDifference(Difference, frozen=True, kw_only=True):
 
     def connection_finding(self) -> Finding:
         """Return the note for a connection that it affects."""
-        title = tr(self.on_connection, kind=self.case, name=self.label, seen=self.describe())
-        facts = {SKIPS_POLICY: True, "table": self.table}
-        return untyped_finding(
-            Severity.WARNING, self.key, title, next_step=self.fix, facts=facts, cause=self.owner
+        return Finding.of(AffectedConnection(self))
+
+
+class AffectedConnection(Fault, frozen=True):
+    """A connection meets a ``difference``, whose key it has."""
+
+    difference: PolicyDifference
+
+    @property
+    def key(self) -> str:
+        return self.difference.key  # type: ignore[for-output]
+
+    @property
+    def title(self) -> str:
+        difference = self.difference
+        return tr(
+            difference.on_connection, kind=difference.case, name=difference.label, seen=difference.describe()
         )
+
+    @property
+    def advice(self) -> str:
+        return self.difference.fix
+
+    @property
+    def owner(self) -> ObjectRef:
+        return self.difference.owner
+
+    def facts(self) -> dict[str, object]:
+        return {SKIPS_POLICY: True, "table": self.difference.table}
 
 
 class NotInForce(PolicyDifference, frozen=True):

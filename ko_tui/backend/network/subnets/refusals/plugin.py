@@ -13,7 +13,7 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.problem import Capability, ObservedLoss, Problem
 from ko_tui.backend.network.nodes.daemons import NEEDS_FLOWS
 from ko_tui.backend.network.objects.subject import ObjectProblem
-from ko_tui.backend.network.ports.binding import Unbound
+from ko_tui.backend.network.ports.binding import GatewayUnbound, NotStarted, Reserved, Unbound
 from ko_tui.backend.network.subnets.refusals.providers import unusable_providers
 from ko_tui.backend.network.subnets.refusals.subject import PendingPod
 from ko_tui.texts.i18n import N_
@@ -61,7 +61,8 @@ class SetupFailed(ObjectProblem, ObservedLoss, frozen=True):
 
     def explains(self, other: Problem) -> bool:
         """kube-ovn-cni removes the interface after each failed attempt."""
-        return other.key == Unbound.key and other.subject.name in self.nics
+        has_other_cause = isinstance(other, Reserved | NotStarted | GatewayUnbound)
+        return isinstance(other, Unbound) and not has_other_cause and other.subject.name in self.nics
 
 
 @PendingPod.check_kinds(Pod)

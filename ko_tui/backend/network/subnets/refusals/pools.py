@@ -56,7 +56,7 @@ class PoolLacksFamily(FullPool, frozen=True):
 
 
 class NoPoolInSubnet(Refusal, frozen=True):
-    key = FullPool.key
+    key = "pod.pool"
     title = N_("Namespace {namespace} is bound to IPPools, but to none of Subnet {subnets}")
     evidence = N_("its pools: {pools_with_subnets}")
     advice = N_("Add the namespace to spec.namespaces of an IPPool of {subnets}.")
@@ -73,7 +73,7 @@ class ForeignPool(Refusal, frozen=True):
         "Recreate the pod with a pool of {subnet} in its ip_pool annotation, or with {holder} in its "
         "logical_switch annotation ({interrupts_pod})."
     )
-    key = FullPool.key
+    key = "pod.pool"
     evidence = "{pods}"
     errors = (NO_ADDRESS, CONFLICT, OUT_OF_RANGE)
     name: str

@@ -39,7 +39,7 @@ class OtherProvider(Refusal, frozen=True):
 
 
 class NoSubnetOfProvider(Refusal, frozen=True):
-    key = OtherProvider.key
+    key = "pod.provider"
     title = N_("No Subnet has the provider {provider}")
     evidence = "{similar}"
     advice = N_("Set spec.provider of the intended Subnet to {provider}.")

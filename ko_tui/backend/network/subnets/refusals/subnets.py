@@ -31,7 +31,7 @@ class NoSubnet(Refusal, frozen=True):
 
 
 class MissingSubnet(MissingObject, frozen=True):
-    key = NoSubnet.key
+    key = "pod.subnet"
     advice = N_("Create the subnet, or correct the annotation.")
     errors = Refusal.errors
 
