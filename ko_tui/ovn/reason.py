@@ -1,4 +1,4 @@
-"""Why a packet ends in the logical flows."""
+"""Why a packet ends in the logical flows, or in Open vSwitch."""
 
 from enum import StrEnum, auto
 
@@ -82,3 +82,16 @@ class Reason(StrEnum):
 BY_ACLS = (Reason.ACL, Reason.ACL_DEFAULT, Reason.REJECT)
 NOT_IN_TEXT = (Reason.UNBOUND, Reason.UNCONNECTED, Reason.MISROUTED)
 """Reasons that come from the databases, since the output of ovn-trace does not show them."""
+
+
+class SwitchReason(StrEnum):
+    """Why Open vSwitch drops a packet without a logical flow. The values appear in JSON."""
+
+    FOREIGN = auto()  # ovn-controller has not installed the flow
+    NO_ROW = auto()  # the flow's southbound row does not exist
+    UNKNOWN_PORT = auto()
+    NO_INTERFACE = auto()
+    NO_LOCAL_PORT = auto()
+    NO_OPTION = auto()  # a traced packet from a tunnel lacks its logical ports
+
+    __repr__ = str.__repr__

@@ -21,13 +21,12 @@ from ko_tui.backend.commands.follow import capture_round, packets
 from ko_tui.backend.commands.follow.model import ENOUGH, Gap, PathCapture
 from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.commands.follow.probe import first_probe_port
-from ko_tui.backend.commands.follow.query import outcome_of
+from ko_tui.backend.commands.follow.query import NoOutcome, outcome_of
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.tracing import trace_request, untraced
 from ko_tui.backend.paths.trace.request import parse_line
-from ko_tui.ovn.effects import Effect
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from ko_tui.screens.frame.app.timing import Timing
@@ -368,9 +367,7 @@ def test_packets_from_outside_to_a_balancer_of_the_router(
         until(ask, "a reply")
         result = trace_request(session, parse_line(f"{OUTSIDE} {vip} udp 80"))
         if case == "untraced":
-            result = untraced(
-                session, result.plan, verdict_finding("no_outcome", Effect.MAY_STOP, "No trace.")
-            )
+            result = untraced(session, result.plan, Finding.of(NoOutcome("No trace.")))
         ways = follow(session, result, seconds=30 if case == "sent" else 1, on_text=start)
     finally:
         nbctl(cluster, "lb-del", "dnat", "--", "lr-policy-del", *policy)

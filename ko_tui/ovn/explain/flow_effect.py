@@ -10,7 +10,7 @@ from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import registers_read
 from ko_tui.ovn.explain.match import MatchContext, match_objects
-from ko_tui.ovn.explain.model import ExplainedStage, StageEffect
+from ko_tui.ovn.explain.model import EffectKey, ExplainedStage, StageEffect
 from ko_tui.ovn.explain.priorities import purpose_of
 from ko_tui.ovn.explain.rules import assignments, holds_acls, is_from_acl, verdict_of
 from ko_tui.ovn.explain.trace.effect import acl_effect, acl_owner, named_endpoint, stage_effect
@@ -70,7 +70,9 @@ def _packet_effect(
     if verdict in ("drop", "reject") and not is_applied_later:
         if not is_from_acl(stage.stage):
             return StageEffect(verdict, text_for(f"effect.{verdict}"), kind="drop")
-        return acl_effect("denied" if verdict == "drop" else "rejected", flow.priority, acl_owner(stage))
+        return acl_effect(
+            EffectKey.DENIED if verdict == "drop" else EffectKey.REJECTED, flow.priority, acl_owner(stage)
+        )
     return next(filter(None, (_action_effect(action, context) for action in actions)), None)
 
 

@@ -4,7 +4,7 @@ Every text is plain, without markup, and may contain names from the cluster.
 """
 
 from collections.abc import Iterable, Sequence
-from enum import IntEnum
+from enum import IntEnum, StrEnum, auto
 from typing import ClassVar, Literal
 
 from msgspec import Struct, field
@@ -13,6 +13,7 @@ from ko_tui.ovn.effects import ARRIVING, PASSING, STOPPING, Basis, Effect, Part
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
 
 
@@ -37,6 +38,22 @@ class Weight(IntEnum):
     CRUCIAL = 4  # one that not every packet meets
 
 
+class EffectKey(StrEnum):
+    """The keys of effects that are shown in their own way. Others only select a text, or are a ``Reason``."""
+
+    ALLOWED = auto()
+    DENIED = auto()
+    REJECTED = auto()
+    PASSED = auto()
+    NO_RULE_IN_TIER = auto()
+    NEXT_TIER = auto()
+    CONNECTED = auto()
+    REGISTERS = auto()
+    UNCHANGED = auto()
+
+    __repr__ = str.__repr__
+
+
 class StageEffect(Struct, frozen=True):
     """What a stage did to the traced packet. ``key`` is stable; ``text`` has a few words."""
 
@@ -49,6 +66,11 @@ class StageEffect(Struct, frozen=True):
     def loses(self) -> bool:
         """Whether it drops or rejects the packet, itself or by its verdict."""
         return self.kind in ("drop", "block")
+
+    @property
+    def rejects(self) -> bool:
+        """Whether the sender gets an error."""
+        return self.key in (Reason.REJECT, EffectKey.REJECTED)
 
 
 class Remark(str):
@@ -110,7 +132,7 @@ class ExplainedStage(Struct):
     @property
     def is_idle_tier(self) -> bool:
         """Whether it belongs to a turn of the loop over ACL tiers in which no rule matches."""
-        return self.effect.key in ("no_rule_in_tier", "next_tier")
+        return self.effect.key in (EffectKey.NO_RULE_IN_TIER, EffectKey.NEXT_TIER)
 
     def assume(self, keys: Iterable[str]) -> None:
         """Add assumptions that the stage does not have yet."""

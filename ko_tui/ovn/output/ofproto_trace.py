@@ -11,6 +11,7 @@ from msgspec import Struct, field
 
 from ko_tui.ovn.output.datapath_flows import carried_out, output_ports
 from ko_tui.ovn.output.mirror_copies import own_actions, without_openflow_copies
+from ko_tui.ovn.reason import SwitchReason
 from ko_tui.util.regex import any_of, regex
 
 _RULE = regex(
@@ -29,10 +30,10 @@ _NO_NEIGHBOUR = regex(
 # Why the switch drops a packet, the most specific message first (ofproto-dpif-xlate.c).
 _DROP_MESSAGES = {
     # After a tunnel port, a trace without OVN's Geneve option has no output port.
-    "no_option": any_of(r"TUN_METADATA0\[0\.\.15\]->NXM_NX_REG15\[0\.\.15\]\n.* is now 0$"),
+    SwitchReason.NO_OPTION: any_of(r"TUN_METADATA0\[0\.\.15\]->NXM_NX_REG15\[0\.\.15\]\n.* is now 0$"),
     "no_route": any_of(r"native tunnel routing failed"),
     "no_neighbour": any_of(r"neighbor cache miss for"),
-    "unknown_port": any_of(r"[Nn]onexistent output port"),
+    SwitchReason.UNKNOWN_PORT: any_of(r"[Nn]onexistent output port"),
     "resubmits": any_of(
         r"[Tt]oo many resubmits",
         r"over max translation depth",

@@ -12,7 +12,7 @@ from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.flow_effect import flow_as_stage
 from ko_tui.ovn.explain.flow_values import with_values
 from ko_tui.ovn.explain.match import MatchContext
-from ko_tui.ovn.explain.model import ExplainedStage, StageEffect
+from ko_tui.ovn.explain.model import EffectKey, ExplainedStage, StageEffect
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.priorities import acl_use
 from ko_tui.ovn.explain.rules import (
@@ -41,7 +41,13 @@ from ko_tui.util.regex import regex
 
 _FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
 _REASON = regex(r"(?:: |：).*")  # after the verdict of a built-in ACL, whose match shows the same
-_ACL_VERDICTS = ("allowed", "denied", "rejected", "passed")
+_VALUES_IN_MATCH = (
+    EffectKey.ALLOWED,
+    EffectKey.DENIED,
+    EffectKey.REJECTED,
+    EffectKey.PASSED,
+    EffectKey.CONNECTED,
+)
 _DEFAULT_DROPS = ("acl_np_drop", "acl_sg_deny_all", "acl_private_subnet")
 
 
@@ -77,20 +83,20 @@ class LogicalRules(Struct):
         general = _general_action(stage)
         text = with_values(effect.key, effect.text, parsed_actions(flow.actions, self.pipelines.version))
         if holds_acls(flow.stage):
-            text = tr("no verdict") if effect.key == "no_rule_in_tier" else _REASON.sub("", text)
+            text = tr("no verdict") if effect.key == EffectKey.NO_RULE_IN_TIER else _REASON.sub("", text)
         is_taken = any(twin.uuid in self.pipelines.taken for twin in flows)
         row = RuleRow(
             flow.priority,
             _conditions(
                 flows, self._context(flow).for_reads(), is_default=acl_use(stage.stage) in _DEFAULT_DROPS
             ),
-            general if effect.key in (*_ACL_VERDICTS, "connected") else text,  # the conditions have the rest
+            general if effect.key in _VALUES_IN_MATCH else text,
             general or effect.text,
             _tone(effect),
             owners=list(filter(None, [self.owners.of(flow)])),
             sign=(glyphs().filled if is_taken else " ", "accent"),
         )
-        return as_loss(row, flow.stage, rejects=effect.key in ("reject", "rejected")) if effect.loses else row
+        return as_loss(row, flow.stage, rejects=effect.rejects) if effect.loses else row
 
     def source(self, twins: Twins) -> FlowSource:
         flow = self._taken_first(twins)[0]
@@ -197,7 +203,7 @@ class LogicalRules(Struct):
 
 def _general_action(stage: ExplainedStage) -> str:
     """Return the effect of a flow without its ports and addresses; "" if it has none."""
-    if stage.effect.key == "registers":
+    if stage.effect.key == EffectKey.REGISTERS:
         return tr("stores the {titles}", titles=", ".join(register.title for register in values_first(stage)))
     key = f"effect.general.{stage.effect.key}"
     return text_for(key) if has_text(key) else ""
@@ -206,7 +212,7 @@ def _general_action(stage: ExplainedStage) -> str:
 def _tone(effect: StageEffect) -> Tone:
     if effect.kind == "doubt":
         return "warn"
-    return "dim" if effect.key == "unchanged" else ""
+    return "dim" if effect.key == EffectKey.UNCHANGED else ""
 
 
 def _conditions(flows: Sequence[Flow], context: MatchContext, *, is_default: bool) -> list[Condition]:

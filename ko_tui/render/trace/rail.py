@@ -9,7 +9,7 @@ from ko_tui.ovn.effects import PASSING, STOPPING, Effect, Part
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import earlier_stages, values_first
 from ko_tui.ovn.explain.labels import port_label
-from ko_tui.ovn.explain.model import PathStep, Symptom, Weight
+from ko_tui.ovn.explain.model import EffectKey, PathStep, Symptom, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.symbolic_packet import RunningPacket
 from ko_tui.render.glyphs import adapt_glyphs, glyphs
@@ -45,7 +45,7 @@ def tier_note(rail: Rail, index: int) -> str:
     """Return how many tiers were tried, for the last turn of a loop in which no rule matches."""
     stages = rail.stages
     idle = takewhile(lambda earlier: stages[earlier].is_idle_tier, earlier_stages(stages, index))
-    count = sum(stages[earlier].effect.key == "next_tier" for earlier in idle)
+    count = sum(stages[earlier].effect.key == EffectKey.NEXT_TIER for earlier in idle)
     is_default = not (stages[index].is_idle_tier or rail.is_decided_by_rule(index))
     return tr(" ({count} ACL tiers)", count=count + 1) if count and is_default else ""
 

@@ -21,7 +21,6 @@ from ko_tui.backend.model.dependencies import dependencies
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.control_plane.controller import controller_leases
 from ko_tui.backend.network.gateways import routes
@@ -38,6 +37,7 @@ from ko_tui.util.escaping import utc_time
 from tests.support.changed_model import changed_model
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE, repeat_error
+from tests.support.faults_for_tests import AnyFault
 from tests.support.problem_examples import ESTABLISHED
 from tests.unit.network.questions import FROM_POD, POD, checked, fail_commands, make
 from tests.unit.outputs.recording import NOW
@@ -155,7 +155,9 @@ def test_a_failure_without_a_cause_has_the_changes_of_the_whole_path(cluster: Ch
     edit(cluster, "Vpc", "vpc2")
     allowed = trace(cluster, "default/underlay 8.8.8.8 tcp 443")
     assert not edited(allowed.findings)
-    loss = Hop.of(Part.PROBE, "", verdict_finding("probe.failed", Effect.STOPS, "lost"), basis=Basis.OBSERVED)
+    loss = Hop.of(
+        Part.PROBE, "", Finding.of(AnyFault("probe.failed", "lost", Effect.STOPS)), basis=Basis.OBSERVED
+    )
     with question():
         failed = with_changes(cluster.session, replace(allowed.trace, attempts=(loss,)))
     (title,) = edited(failed.diagnosis.findings)

@@ -8,6 +8,9 @@ import pytest
 from ko_tui.backend.commands.explain.text import explain_text
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain import catalogue
+from ko_tui.ovn.explain.catalogue import read_data
+from ko_tui.ovn.explain.logs.catalogue import WEIGHTS
+from ko_tui.ovn.explain.logs.keys import MessageKey
 from ko_tui.ovn.explain.logs.messages import group_messages, parse_messages
 from ko_tui.ovn.explain.logs.other_lines import OtherLines
 from ko_tui.ovn.explain.logs.summary import explain_log
@@ -211,3 +214,7 @@ def test_each_clue_has_a_text_with_the_values_of_its_pattern() -> None:
     for table in {*patterns, *texts}:
         groups = {key: set(re.compile(pattern).groupindex) for key, pattern in patterns[table].items()}
         assert groups == {key: set(re.findall(r"\{(\w+)\}", text)) for key, text in texts[table].items()}
+
+
+def test_each_message_that_a_check_names_is_in_the_catalogue() -> None:
+    assert set(MessageKey) <= {key for weight in WEIGHTS for key in read_data("logs")[weight]}

@@ -10,9 +10,10 @@ from ko_tui.backend.access.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.commands.ko.diagnose import node_settings
 from ko_tui.backend.commands.ko.diagnose.check_groups import run_groups
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import Merged
 from ko_tui.backend.model.node_limit import MAX_NODES
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
+from tests.support.faults_for_tests import AnyFault
 
 NODES = [f"node-{number}" for number in range(400)]
 
@@ -20,7 +21,7 @@ NODES = [f"node-{number}" for number in range(400)]
 @pytest.fixture(autouse=True)
 def two_warnings_per_node(monkeypatch: pytest.MonkeyPatch) -> None:
     def checker(_cluster: object, node: str, *_: object) -> list[Finding]:
-        return [untyped_finding(Severity.WARNING, key, "", object=node) for key in ("mtu", "sysctl")]
+        return [Finding.of(AnyFault(key, about=node)) for key in ("mtu", "sysctl")]
 
     monkeypatch.setattr(node_settings, "NODE_CHECKERS", {"env-check": checker})
     monkeypatch.setattr("ko_tui.backend.model.node_limit._suspect_nodes", lambda _: set())
@@ -42,7 +43,7 @@ def test_a_large_cluster_is_sampled() -> None:
 
 
 def test_a_node_with_a_problem_is_checked_and_the_problem_is_not_repeated() -> None:
-    checks = check([untyped_finding(Severity.WARNING, "mtu", "", facts={"objects": ["node-399"]})])
+    checks = check([Finding.of(AnyFault("mtu"), Merged((), 1, ["node-399"], {}))])
     assert [finding.key for finding in checks if finding.object == "node-399"] == ["sysctl"]
 
 

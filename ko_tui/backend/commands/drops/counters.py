@@ -39,7 +39,7 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.explain.objects import object_json, owner_label
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
-from ko_tui.ovn.reason import Reason
+from ko_tui.ovn.reason import Reason, SwitchReason
 from ko_tui.texts.i18n import tr
 from ko_tui.util.clock import now
 
@@ -92,7 +92,7 @@ class RuleDrops(Struct, frozen=True):
     @property
     def is_foreign(self) -> bool:
         """Whether the flow does not come from OVN's database."""
-        return self.reason in ("foreign", "no_row")
+        return self.reason in (SwitchReason.FOREIGN, SwitchReason.NO_ROW)
 
     @property
     def is_size_check(self) -> bool:
@@ -306,7 +306,7 @@ def new_packets(flow: OpenFlow, previous: NodeCounters, seconds: float) -> int:
     earlier = previous.flows.get(flow.key)
     if earlier is None:
         return flow.packets or 0
-    if flow.match == "conntrack_refused" and flow.was_reset(earlier, seconds):
+    if flow.match == kernel_counters.CONNTRACK_REFUSED and flow.was_reset(earlier, seconds):
         return 0  # the difference of two counters can fall
     return flow.packets_since(earlier, seconds)
 

@@ -45,7 +45,7 @@ from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.ovsdb.rows import Row
-from ko_tui.ovn.reason import Reason
+from ko_tui.ovn.reason import Reason, SwitchReason
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
@@ -55,7 +55,14 @@ SECURITY_GROUP_DENY_ALL = "@ovn.sg.kubeovn_deny_all"  # the port group of all po
 DESTINATION_ADDRESS = regex(r"\bip[46]\.dst == ([0-9a-fA-F.:]+)(?![0-9a-fA-F.:/])")
 
 ROUTINE_REASONS = frozenset(
-    {Reason.LOOPBACK, Reason.MULTICAST, Reason.BROADCAST, Reason.NEIGHBOUR, Reason.ND_RS, "no_local_port"}
+    {
+        Reason.LOOPBACK,
+        Reason.MULTICAST,
+        Reason.BROADCAST,
+        Reason.NEIGHBOUR,
+        Reason.ND_RS,
+        SwitchReason.NO_LOCAL_PORT,
+    }
 )
 """The reasons of drops that every network has: copies of a multicast packet that have no receiver."""
 
@@ -271,7 +278,7 @@ class RuleResolver:
         where = f"{datapath.name if datapath else ''} {port}".strip()
         is_without_row = flow.actions == "drop" and flow.cookie in self._cookies_without_row
         reason = _physical_reason(flow)
-        reason = "no_row" if is_without_row and reason not in ROUTINE_REASONS else reason
+        reason = SwitchReason.NO_ROW if is_without_row and reason not in ROUTINE_REASONS else reason
         return DropRule(
             where or BRIDGE,
             tr("table {table}", table=flow.table),
@@ -291,7 +298,7 @@ def _physical_reason(flow: OpenFlow) -> str:
     if flow.priority == TABLE_MISS:
         return Reason.IMPLICIT
     if is_foreign_drop(flow):
-        return "foreign"
+        return SwitchReason.FOREIGN
     if flow.actions == PORT_SECURITY_ACTIONS:
         return Reason.PORT_SECURITY
     keys = logical_keys(flow.match)
@@ -300,8 +307,8 @@ def _physical_reason(flow: OpenFlow) -> str:
     if flow.match or flow.cookie != NO_COOKIE:
         return Reason.EXPLICIT
     if not flow.table:
-        return "unknown_port"
-    return "no_interface" if flow.table >= LOG_TO_PHY else "no_local_port"
+        return SwitchReason.UNKNOWN_PORT
+    return SwitchReason.NO_INTERFACE if flow.table >= LOG_TO_PHY else SwitchReason.NO_LOCAL_PORT
 
 
 def _is_resolved(owner: ObjectRef | None) -> bool:

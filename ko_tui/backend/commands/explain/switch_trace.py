@@ -15,7 +15,7 @@ from ko_tui.ovn.output import ofproto_trace
 from ko_tui.ovn.output.ofproto_trace import OfBlock, OfRule, OfTrace, OfVerdict
 from ko_tui.ovn.output.sections import Section
 from ko_tui.ovn.ovs_flow import connection_fields, match_fields, read_flow
-from ko_tui.ovn.reason import Reason
+from ko_tui.ovn.reason import Reason, SwitchReason
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.texts.catalog import find_text, text_for
 from ko_tui.texts.i18n import N_, tr
@@ -158,7 +158,7 @@ def _next_step(trace: OfTrace, reason: TraceReason | None) -> str:
         )
     if reason.key == Reason.NO_ROUTE:
         return tr("List the routes: {command}", command="ko-tui nbctl lr-route-list ROUTER")
-    return text_for("openflow.next.input_port") if reason.key == "unknown_port" else ""
+    return text_for("openflow.next.input_port") if reason.key == SwitchReason.UNKNOWN_PORT else ""
 
 
 def _switch_pass(block: OfBlock, lookups: Sequence[LookupRow]) -> SwitchPass:
@@ -189,7 +189,7 @@ def lookups_of(trace: OfTrace) -> list[OfRule]:
 
 
 def _headline(trace: OfTrace) -> str:
-    if trace.drop_reason == "no_option":
+    if trace.drop_reason == SwitchReason.NO_OPTION:
         return tr(
             "No verdict: the packet comes from a tunnel, and the trace lacks its logical ports "
             "(tun_metadata0)"

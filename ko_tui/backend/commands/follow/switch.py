@@ -22,7 +22,7 @@ from ko_tui.backend.paths.diagnosis.kube_ovn_policies import acl_match
 from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
 from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.packet import Protocol
-from ko_tui.ovn.reason import Reason
+from ko_tui.ovn.reason import Reason, SwitchReason
 
 # Open vSwitch updates its flow counters with a delay, so they are read more than once.
 _COUNTER_READS = 2
@@ -80,7 +80,7 @@ def _check_drop_counters(span: Span, evidence: LossEvidence) -> Finding | None:
         return None
     node = span.start.node
     drops = min(candidates, key=lambda candidate: _distance(span, candidate))
-    if drops.reason == Reason.IMPLICIT or (drops.reason == "no_interface" and span.end.interface):
+    if drops.reason == Reason.IMPLICIT or (drops.reason == SwitchReason.NO_INTERFACE and span.end.interface):
         return cause("no_flow", node=node, table=drops.flow.table)
     if drops.reason == Reason.UNKNOWN_MAC and (finding := _check_neighbour_mac(span, drops, evidence)):
         return finding

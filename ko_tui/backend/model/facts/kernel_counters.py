@@ -17,6 +17,7 @@ from ko_tui.ovn.output.kernel_statistics import (
 )
 from ko_tui.util.regex import regex
 
+CONNTRACK_REFUSED = "conntrack_refused"
 CLOSED_UDP_PORT = "udp_no_port"
 CLOSED_TUNNEL_PORT = "tunnel_closed"  # its reason while the tunnel device is not up
 
@@ -37,7 +38,7 @@ second. It also counts the packets that are lost to a full backlog or in the dri
 """
 
 REASONS = frozenset(
-    {*ROUTINE_REASONS, *OCCASIONAL_REASONS, CLOSED_TUNNEL_PORT, "conntrack_refused", "conntrack_evicted",
+    {*ROUTINE_REASONS, *OCCASIONAL_REASONS, CLOSED_TUNNEL_PORT, CONNTRACK_REFUSED, "conntrack_evicted",
      "qdisc_ingress", "qdisc_limit", "qdisc_netem", "tunnel_no_route", "tunnel_loop"}
 )  # fmt: skip
 
@@ -58,7 +59,7 @@ def parse_kernel_counters(text: str) -> dict[str, int]:
     conntrack = parse_conntrack_statistics(text)
     counters = Counter(
         {
-            "conntrack_refused": table_full_drops(conntrack),
+            CONNTRACK_REFUSED: table_full_drops(conntrack),
             "conntrack_evicted": conntrack["early_drop"],
             "conntrack_clash": conntrack["insert_failed"],
             CLOSED_UDP_PORT: sum(map(int, _NO_PORTS.findall(text))),

@@ -11,7 +11,7 @@ from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.explain.rules import holds_acls
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
-from ko_tui.ovn.reason import Reason
+from ko_tui.ovn.reason import Reason, SwitchReason
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
@@ -21,10 +21,10 @@ _EXPIRED_TTL = regex(r"ip\.ttl == [01]\b")
 _MULTICAST_SOURCE = "dl_src=01:00:00:00:00:00/01:00:00:00:00:00"
 _ERROR_REPLIES = ("icmp4", "icmp4_error", "icmp6_error", "tcp_reset", "sctp_abort", "reject")
 _OWN_TABLES = {
-    "phy_to_log": "unknown_port",
-    "local_output": "no_local_port",
+    "phy_to_log": SwitchReason.UNKNOWN_PORT,
+    "local_output": SwitchReason.NO_LOCAL_PORT,
     "check_loopback": Reason.LOOPBACK,
-    "log_to_phy": "no_interface",
+    "log_to_phy": SwitchReason.NO_INTERFACE,
 }
 # The fields of the packet that the text of a reason names, by OpenFlow's and by OVN's name.
 _ADDRESSES = {
@@ -118,7 +118,7 @@ def _with_values(key: str, lookups: Sequence[LookupRow], packet: Mapping[str, st
     """Return a reason with the addresses or the ACL that it is about; "" if it has none, or they are unknown."""
     if key in (Reason.ACL, Reason.REJECT):
         return _describe_acl(key, lookups)
-    if key == "unknown_port":
+    if key == SwitchReason.UNKNOWN_PORT:
         return tr("no logical port is bound to the input interface or its VLAN")
     side = "src" if key == Reason.PORT_SECURITY and "_in_" in lookups[-1].stage else "dst"
     mac = packet.get(f"eth.{side}")

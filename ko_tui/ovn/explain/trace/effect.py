@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.ovn.explain.labels import address_label, port_label
-from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
+from ko_tui.ovn.explain.model import EffectKey, ExplainedStage, StageEffect, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY, acl_use, admin_tier
 from ko_tui.ovn.explain.rules import is_from_acl
@@ -36,7 +36,11 @@ _CONNTRACK = ("ct_next", "ct_lb", "ct_dnat", "ct_snat")
 # Without an address, these actions apply the NAT of the connection. For a reply they change the other end.
 _RESTORES_SOURCE = {"ct_lb;": "lb", "ct_lb_mark;": "lb", "ct_dnat;": "dnat", "ct_dnat_in_czone;": "dnat"}
 _RESTORES_DESTINATION = {"ct_snat;": "snat", "ct_snat_in_czone;": "snat"}
-_ACL_VERDICTS = {"reg8[16] = 1;": "allowed", "reg8[17] = 1;": "denied", "reg8[18] = 1;": "rejected"}
+_ACL_VERDICTS = {
+    "reg8[16] = 1;": EffectKey.ALLOWED,
+    "reg8[17] = 1;": EffectKey.DENIED,
+    "reg8[18] = 1;": EffectKey.REJECTED,
+}
 _POLICY_KINDS = ("NetworkPolicy", "SecurityGroup")
 
 
@@ -165,22 +169,24 @@ def _acl(visit: _Visit) -> StageEffect | None:
     if stage.priority >= NORTHD_PRIORITY:
         return _built_in_acl(visit)
     verdict = next((verdict for action, verdict in _ACL_VERDICTS.items() if action in stage.actions), None)
-    verdict = verdict or ("passed" if stage.name.endswith("_eval") else "allowed")
+    verdict = verdict or (EffectKey.PASSED if stage.name.endswith("_eval") else EffectKey.ALLOWED)
     return acl_effect(verdict, stage.priority, acl_owner(visit.explained))
 
 
 def acl_effect(verdict: str, priority: int, owner: str) -> StageEffect:
     """Return the effect of an ACL whose flow has a ``priority``. Only one with an ``owner`` blocks; others drop."""
     rule = owner or tr("an ACL of priority {priority}", priority=priority - ACL_OFFSET)
-    if verdict not in ("denied", "rejected"):
+    if verdict not in (EffectKey.DENIED, EffectKey.REJECTED):
         return _effect(verdict, Weight.MAJOR, rule=rule)
-    text = text_for("effect.dropped" if verdict == "denied" and not owner else f"effect.{verdict}", rule=rule)
+    text = text_for(
+        "effect.dropped" if verdict == EffectKey.DENIED and not owner else f"effect.{verdict}", rule=rule
+    )
     return StageEffect(verdict, text, Weight.MAJOR, "block" if owner else "drop")
 
 
 def mark_loss(stage: ExplainedStage, policy: ObjectRef | None) -> None:
     """Set the effect of a stage that loses the packet: it is blocked by a ``policy``, or else dropped by an ACL."""
-    verdict = "rejected" if stage.effect.key in ("reject", "rejected") else "denied"
+    verdict = EffectKey.REJECTED if stage.effect.rejects else EffectKey.DENIED
     effect = acl_effect(verdict, stage.stage.priority or 0, _policy_name(policy) if policy else "")
     stage.effect = replace(effect, key=stage.effect.key)
 
@@ -193,7 +199,7 @@ def _no_acl_matches(visit: _Visit) -> StageEffect:
     """Return the default of an ACL stage. With tiers, OVN evaluates the stage once for each of them."""
     is_applied = visit.following is not None and "next;" in visit.following.stage.actions
     if visit.name.endswith("_eval") and not is_applied and not visit.runs("reg8[16] = 1;"):
-        return _effect("no_rule_in_tier", Weight.DETAIL)
+        return _effect(EffectKey.NO_RULE_IN_TIER, Weight.DETAIL)
     return _effect("no_rule", Weight.MAJOR)
 
 
@@ -235,7 +241,7 @@ def _acl_verdict(visit: _Visit) -> StageEffect | None:
     if "_acl" not in visit.name or not visit.name.endswith("_action"):
         return None
     if visit.runs("next("):
-        return _effect("next_tier", Weight.DETAIL, tier=visit.wrote("reg8[30..31]"))
+        return _effect(EffectKey.NEXT_TIER, Weight.DETAIL, tier=visit.wrote("reg8[30..31]"))
     has_verdict = "reg8[16] == 1" in visit.explained.stage.match
     return _effect("verdict_allow" if has_verdict else "default_allow", Weight.DETAIL)
 
@@ -250,7 +256,7 @@ def _route(visit: _Visit) -> StageEffect | None:
     elif prefix.endswith("/0"):
         prefix = tr("default route")
     if visit.runs("reg0 = ip4.dst", "xxreg0 = ip6.dst"):
-        return _rewrite("connected", Weight.MAJOR, prefix=prefix)
+        return _rewrite(EffectKey.CONNECTED, Weight.MAJOR, prefix=prefix)
     if hop := visit.wrote(*NEXT_HOP):
         return _rewrite("routed", Weight.MAJOR, prefix=prefix, hop=hop)
     return _rewrite("several_hops", Weight.MAJOR, prefix=prefix)
@@ -351,15 +357,15 @@ def _registers(visit: _Visit) -> StageEffect | None:
         register.fact or tr("{title}: {value}", title=register.title, value=register.shown)
         for register in shown
     ]
-    return StageEffect("registers", tr("; ").join(texts), Weight.DETAIL)
+    return StageEffect(EffectKey.REGISTERS, tr("; ").join(texts), Weight.DETAIL)
 
 
 def _other(visit: _Visit) -> StageEffect:
     stage = visit.explained
     if stage.quiet:
-        return StageEffect("unchanged", text_for("effect.continues"), Weight.DETAIL)
+        return StageEffect(EffectKey.UNCHANGED, text_for("effect.continues"), Weight.DETAIL)
     if not stage.stage.actions:
-        return _effect("unchanged", Weight.DETAIL)
+        return _effect(EffectKey.UNCHANGED, Weight.DETAIL)
     if not stage.known:
         return StageEffect("unknown_stage", " ".join(stage.stage.actions), Weight.MAJOR, "doubt")
     actions = [_action_title(action) for action in stage.stage.actions if action != "next;"]
