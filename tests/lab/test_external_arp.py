@@ -35,4 +35,4 @@ def test_real_requests(lab_cluster: Lab, session: Cluster, floods: str, line: st
         [result] = follow_connections(session, [parse_line(line)], None)
     finally:
         lab.nbctl("--wait=hv", "remove", "NB_Global", ".", "options", *OPTIONS)
-    assert (result.diagnosis.find({"arp_not_flooded"}) is None) == is_resolved
+    assert all(each.key != "arp_not_flooded" for each in result.diagnosis.findings) == is_resolved

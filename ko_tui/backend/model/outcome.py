@@ -5,6 +5,7 @@ from functools import cached_property
 
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
 from ko_tui.ovn.object_ref import ManualRule, ObjectRef
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import tr
 
 LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
@@ -65,15 +66,15 @@ class Outcome(StrEnum):
         return tr("{name}: {text}", name=self.label, text=detail)
 
 
-def is_blocked_by_policy(reason: str, cause: ObjectRef | None) -> bool:
-    """Return whether a loss with the key ``reason`` is by a rule in the spec of an object, and not by a manual row."""
+def is_blocked_by_policy(reason: Reason, cause: ObjectRef | None) -> bool:
+    """Return whether a drop is by a rule in the spec of an object, and not by a manual row."""
     kind = cause.kind if cause else ""
-    if reason in ("acl", "reject", "nic_sends", LOST_REPLY):
+    if reason in (Reason.ACL, Reason.REJECT):
         return kind in _FILTERING_KINDS
-    return (reason, kind) == ("policy", "Vpc")
+    return (reason, kind) == (Reason.POLICY, "Vpc")
 
 
 def is_rule_of_policy(row: ObjectRef) -> bool:
     """Return whether the packets that a northbound row drops count as blocked."""
-    reason = "acl" if row.kind == "ACL" else "policy"
+    reason = Reason.ACL if row.kind == "ACL" else Reason.POLICY
     return not isinstance(row, ManualRule) and is_blocked_by_policy(reason, row.owner)

@@ -6,8 +6,6 @@ from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import Phrase
 
-SKIPS_POLICY = "skips_policy"  # the fact that a connection meets a policy that is not enforced as specified
-
 
 def verdict_finding(
     key: str, verdict: Effect | None, title: str, next_step: str = "", /, **facts: object

@@ -6,22 +6,28 @@ from typing import TypedDict, Unpack
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.untyped import untyped_replace
+from ko_tui.backend.model.finding import Detail, Finding
+from ko_tui.backend.paths.faults import HopRow, PhysicalRoute, UnreadRow
 from ko_tui.ovn.effects import LOSING, Basis, Effect, Part
 from ko_tui.ovn.explain.model import ExplainedStage, PathStep
 from ko_tui.texts.i18n import tr
 
-PATH_UNREAD = "path_unread"  # the key for a part of the path that could not be read
-PHYSICAL_ROUTE = "physical_route"  # the key for a path that returns to the cluster by a router outside of it
-
 
 class NextStep(Struct, frozen=True):
-    """Advice with a stable key."""
+    """Advice, with the ``finding`` that it is from, if any."""
 
-    key: str
     text: str
+    finding: Finding | None = None
+
+    @classmethod
+    def of(cls, finding: Finding) -> NextStep:
+        return cls(finding.next_step, finding)
+
+
+class InReply(Detail, frozen=True):
+    """The finding is about the reply."""
+
+    is_reply: bool = True
 
 
 class Hop(PathStep, frozen=True):
@@ -42,7 +48,7 @@ class Hop(PathStep, frozen=True):
     @classmethod
     def of(cls, part: Part, place: str, finding: Finding, text: str = "", basis: Basis = Basis.READ) -> Hop:
         """Return the hop for a finding that has a verdict."""
-        steps = (NextStep(finding.key, finding.next_step),) if finding.next_step else ()
+        steps = (NextStep.of(finding),) if finding.next_step else ()
         return cls(part, place, text, finding.verdict or Effect.MAY_STOP, basis, finding, next_steps=steps)
 
     @classmethod
@@ -60,10 +66,8 @@ class Hop(PathStep, frozen=True):
         """Its finding, or else one that is made of its row."""
         if self.finding:
             return self.finding
-        key = PATH_UNREAD if self.effect is Effect.NOT_READ else self.part.value
-        return verdict_finding(
-            key, self.effect, tr("{name}: {text}", name=self.place, text=self.text), place=self.place
-        )
+        row = UnreadRow if self.effect is Effect.NOT_READ else HopRow
+        return Finding.of(row(self.part, self.place, self.text, self.effect))
 
     def in_reply(self) -> Hop:
         """Return the hop with a finding that is worded for a reply."""
@@ -75,12 +79,7 @@ class Hop(PathStep, frozen=True):
             if self.stops
             else tr("The reply may be lost. {why}", why=why)
         )
-        return replace(
-            self,
-            finding=untyped_replace(
-                self.finding, title=title, facts={**self.finding.facts, "is_reply": True}
-            ),
-        )
+        return replace(self, finding=replace(self.finding, title=title).having(InReply()))
 
 
 class HopTexts(TypedDict, total=False):
@@ -122,16 +121,20 @@ def physical_route(address: str, exit_hop: Hop | None = None) -> Hop:
 
     It keeps the explanation and the advice of the ``exit_hop`` that sends the packet there.
     """
-    hop = Hop(Part.WIRE, address, tr("its route on the physical network is unknown"), Effect.NOT_READ)
-    title = tr("The route to {address} on the physical network is unknown.", address=address)
+    text = tr("its route on the physical network is unknown")
     if exit_hop is None:
-        return replace(hop, finding=untyped_replace(hop.statement, key=PHYSICAL_ROUTE, title=title))
-    finding = untyped_replace(hop.statement, key=PHYSICAL_ROUTE, title=exit_hop.statement.title)
-    return replace(hop, finding=finding, causes=exit_hop.causes, next_steps=exit_hop.next_steps)
+        title = tr("The route to {address} on the physical network is unknown.", address=address)
+        return _on_physical_network(address, text, title)
+    hop = _on_physical_network(address, text, exit_hop.statement.title)
+    return replace(hop, causes=exit_hop.causes, next_steps=exit_hop.next_steps)
 
 
 def unread_gateway(address: str) -> Hop:
     """Return the hop of a packet for the gateway of an underlay, which is a device outside the cluster."""
-    hop = Hop(Part.WIRE, address, tr("the physical gateway was not read"), Effect.NOT_READ)
     title = tr("The gateway {address} is on the physical network, and was not read.", address=address)
-    return replace(hop, finding=untyped_replace(hop.statement, key=PHYSICAL_ROUTE, title=title))
+    return _on_physical_network(address, tr("the physical gateway was not read"), title)
+
+
+def _on_physical_network(address: str, text: str, title: str) -> Hop:
+    fault = PhysicalRoute(Part.WIRE, address, text, Effect.NOT_READ, title)
+    return Hop.of(Part.WIRE, address, Finding.of(fault), text)

@@ -4,6 +4,7 @@ import shlex
 from collections.abc import Iterable
 
 from ko_tui.backend.model.advice import own_command
+from ko_tui.backend.paths.diagnosis.next_steps import UseWhyNot
 from ko_tui.render.lines import Line, section
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import for_shell
@@ -18,7 +19,9 @@ def command_lines(result: Connection, *, next_steps: bool = True, commands: bool
     If ``next_steps`` is False, the advice to use ``--why-not`` is left out. If only the reply is lost, the steps are
     those of the reply.
     """
-    steps = [step.text for step in result.diagnosis.next_steps if next_steps or step.key != "why_not"]
+    steps = [
+        step.text for step in result.diagnosis.next_steps if next_steps or not isinstance(step, UseWhyNot)
+    ]
     lines = _command_section(text_for("ui.commands"), shell_commands(result)) if commands else []
     return lines + next_step_lines(steps)
 

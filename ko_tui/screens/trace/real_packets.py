@@ -101,7 +101,7 @@ class RealPackets:
     def _show(self, result: Connection) -> None:
         screen = self._screen
         screen.notices.clear()
-        if result.works and result.diagnosis.find({"probe.differs"}):
+        if result.works and any(each.key == "probe.differs" for each in result.diagnosis.findings):
             screen.notices.show(tr("If the cluster has changed, press r to trace again."))
         if result.attempt:
             screen.failed_probe = result.diagnosis.deciding if result.works is False else None

@@ -10,7 +10,7 @@ from typing import Any
 
 from ko_tui.backend.model.facts.port_bindings import PortBindings, _binding
 from ko_tui.backend.paths.diagnosis.bindings import stop_at_unbound_ports
-from ko_tui.backend.paths.trace.local import equal_priority_notes
+from ko_tui.backend.paths.trace.local import equal_priorities
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.language.actions import ActionCall
 from ko_tui.ovn.ovsdb.file import loads
@@ -275,9 +275,7 @@ def _compare(simulator: Simulator, request: Request, real: Fate, seed: int) -> W
     for simulation in islice(simulations(simulator, request), CHOICES):
         verdict, headline = told(simulation, _inport(request), bindings)
         # With flows of equal priority the switch may take either, and the trace says so.
-        if verdict == real or (
-            verdict.kind == real.kind and any(equal_priority_notes(simulator, simulation))
-        ):
+        if verdict == real or (verdict.kind == real.kind and any(equal_priorities(simulator, simulation))):
             return None
         verdicts.setdefault(verdict, headline)
     first, *others = verdicts

@@ -11,6 +11,7 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.diagnosis.service_faults import BalancedForOutside
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.vms import TAP, make_vm
 from tests.support.prerequisites import needs_ovn
@@ -219,7 +220,7 @@ def test_backend_that_is_no_pod_of_the_namespace_has_no_health_check() -> None:
     for item in service_slices(cluster.session, "tenant-b", "slr-one"):
         cluster.edit_object("EndpointSlice", item.key, lambda fields: fields["endpoints"][0].pop("targetRef"))
     report = TraceQuery(("tenant-b/b2", "svc/tenant-b/slr-one", "tcp", "80")).run(cluster.session)
-    assert [step.key for step in report.trace.diagnosis.next_steps] == ["unmapped_backends"]
+    assert [step.finding.key for step in report.trace.diagnosis.next_steps] == ["unmapped_backends"]
 
 
 def test_pod_of_another_vpc_is_an_outside_client_of_a_load_balancer() -> None:
@@ -233,7 +234,7 @@ def test_pod_of_another_vpc_is_an_outside_client_of_a_load_balancer() -> None:
     cluster.set_south("Port_Binding", "logical_port=cr-ten-b-out", chassis=["uuid", chassis])
     trace = TraceQuery(("tenant-a/a1", "203.0.113.9", "tcp", "80")).run(cluster.session).trace
     assert trace.leg.traced.outputs == ["b1.tenant-b"]
-    assert not trace.diagnosis.find({"balanced_outside"})
+    assert not trace.diagnosis.find(BalancedForOutside)
 
 
 def diagnosis_of(cluster: ChangedCluster, connection: str) -> Diagnosis:
@@ -267,14 +268,16 @@ def test_endpoint_that_the_load_balancer_lacks() -> None:
     backend = cluster.row("Load_Balancer", "cluster-udp-loadbalancer")["vips"]["10.96.0.10:53"].split(",")[0]
     cluster.nbctl(f"--may-exist lb-add cluster-udp-loadbalancer 10.96.0.10:53 {backend} udp")
     diagnosis = diagnosis_of(cluster, "default/client 10.96.0.10 udp 53")
-    assert diagnosis.find({"omitted_endpoints"}) and diagnosis.next_steps[0].key == "drift.service"
+    assert "omitted_endpoints" in {each.key for each in diagnosis.findings}
+    assert diagnosis.next_steps[0].finding.key == "drift.service"
 
 
 def test_mapping_to_a_port_that_does_not_exist() -> None:
     cluster = ChangedCluster(DIGIT_FILE)
     mappings = " ".join(f"""'ip_port_mappings:10.60.0.{host}="gone:10.60.0.9"'""" for host in (2, 3))
     cluster.nbctl(f"{VIP} -- set Load_Balancer vpc-ten-b-tcp-load {mappings}")
-    difference = diagnosis_of(cluster, "tenant-b/b2 svc/tenant-b/slr-one tcp 80").find({"drift.service"})
+    findings = diagnosis_of(cluster, "tenant-b/b2 svc/tenant-b/slr-one tcp 80").findings
+    difference = next((each for each in findings if each.key == "drift.service"), None)
     assert difference is not None and "=gone" in difference.title
 
 
@@ -286,7 +289,7 @@ def test_next_hop_of_a_nat_gateway_without_a_pod() -> None:
     )
     diagnosis = diagnosis_of(cluster, OUT)
     assert diagnosis.deciding.cause and diagnosis.deciding.cause.name == "gw9"
-    assert [step.key for step in diagnosis.next_steps] == ["unowned_address"]
+    assert [step.finding.key for step in diagnosis.next_steps] == ["unowned_address"]
 
 
 def test_missing_route_to_a_peer_has_its_next_hop() -> None:

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.paths.connection.tracing import trace_request
-from ko_tui.backend.paths.diagnosis.field_to_change import FIELD, field_to_change
+from ko_tui.backend.paths.diagnosis.field_to_change import FieldToChange, field_to_change
 from ko_tui.backend.paths.trace.request import parse_line
 from tests.support.made_faults import Fault, model_with
 from tests.support.prerequisites import needs_ovn
@@ -108,8 +108,7 @@ def test_field_and_its_command(case: str, tmp_path: Path) -> None:
         field = field_to_change(
             result.leg.traced, result.leg.model, diagnosis, next(iter(diagnosis.causes), None)
         )
-        assert (field and f"{field.cause.kind} {field.cause.name} {field.facts[FIELD]}") == expected, (
-            diagnosis
-        )
-        assert (diagnosis.next_steps[0].key == FIELD) == bool(expected), diagnosis
+        assert (field and f"{field.owner.kind} {field.owner.name} {field.field}") == expected, diagnosis
+        first = diagnosis.next_steps[0].finding
+        assert bool(first and isinstance(first.fault, FieldToChange)) == bool(expected), diagnosis
         assert not runner.run_all(step.text for step in diagnosis.next_steps)

@@ -29,8 +29,10 @@ from ko_tui.backend.network.objects.references import BrokenPodReference
 from ko_tui.backend.network.objects.subject import ObjectSettings
 from ko_tui.backend.network.ports.binding import Unexplained
 from ko_tui.backend.network.ports.interface import InterfaceDown
-from ko_tui.backend.paths.diagnosis.model import CAUSE_OF, CHANGE_NOTE, SWITCH_VIP, UNRESOLVED
+from ko_tui.backend.paths.diagnosis.model import CAUSE_OF, CHANGE_NOTE
+from ko_tui.backend.paths.diagnosis.service_faults import SwitchVip
 from ko_tui.backend.paths.hops import Hop
+from ko_tui.backend.paths.trace.neighbour import UnresolvedNextHop
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.util.escaping import utc_time
@@ -105,7 +107,7 @@ def test_a_broken_peering_is_not_on_a_path_inside_the_vpc(cluster: ChangedCluste
     make(cluster, InterfaceDown)
     result = trace(cluster, f"{POD} svc/kube-system/kube-dns udp 53")
     assert not {"drift.vpc", "object.reference"} & {finding.key for finding in result.findings}
-    assert result.trace.diagnosis.next_steps[0].key == InterfaceDown.key
+    assert result.trace.diagnosis.next_steps[0].finding.key == InterfaceDown.key
 
 
 def test_an_object_does_not_depend_on_the_vpc_of_its_external_subnet(cluster: ChangedCluster) -> None:
@@ -147,7 +149,7 @@ def test_a_cluster_ip_that_a_route_sends_out_fails_although_the_arp_cache_is_emp
     with closing(changed_model()) as session:
         report = TraceQuery(("default/web-0", "svc/default/kubernetes", "tcp", "443")).run(session)
     assert (report.outcome, report.reason) == ("fails", "not_balanced")
-    assert {"route", UNRESOLVED} <= {finding.key for finding in report.findings}
+    assert {"route", UnresolvedNextHop.key} <= {finding.key for finding in report.findings}
 
 
 def test_a_failure_without_a_cause_has_the_changes_of_the_whole_path(cluster: ChangedCluster) -> None:
@@ -187,7 +189,7 @@ def test_a_nat_rule_cannot_point_to_a_switch_lb_rule(cluster: ChangedCluster) ->
     for flow in cluster.session.database("sb").table("Logical_Flow").containing("ct_dnat(10.16.0.12)"):
         cluster.set_south("Logical_Flow", f"_uuid={flow['_uuid']}", actions="ct_dnat(10.16.0.200);")
     result = trace(cluster, "203.0.113.1 203.0.113.10 tcp 8080")
-    assert (result.ok, result.reason, result.findings[0].cause.name) == (False, SWITCH_VIP, "back")
+    assert (result.ok, result.reason, result.findings[0].cause.name) == (False, SwitchVip.key, "back")
 
 
 def test_a_lost_reply_names_the_load_balancer_that_redirects_it(cluster: ChangedCluster) -> None:

@@ -47,7 +47,10 @@ def test_each_route_policy_and_nat_rule_has_an_origin() -> None:
 
 def test_the_fallback_route_of_a_subnet_is_no_route() -> None:
     diagnosis = trace_request(ChangedCluster().session, parse_line("tenant-b/b1 198.51.100.7 icmp")).diagnosis
-    assert (diagnosis.reason_key, [step.key for step in diagnosis.next_steps]) == ("no_route", ["field"])
+    assert (diagnosis.reason_key, [step.finding.key for step in diagnosis.next_steps]) == (
+        "no_route",
+        ["field"],
+    )
 
 
 @pytest.mark.parametrize("feature", [each for each in FEATURES if each.kind != "NetworkPolicy"], ids=str)

@@ -60,7 +60,7 @@ def test_route_to_another_pod_is_named_for_request_and_reply(cluster: ChangedClu
     assert traced(cluster, "default/server default/dhcp-pod icmp") == (Effect.STOPS, "diverted")
     reply = TraceQuery(("default/dhcp-pod", "default/server", "icmp")).run(cluster.session).trace.diagnosis
     assert "10.16.0.13" in reply.headline
-    assert [step.key for step in reply.next_steps] == ["diverted"]
+    assert [step.finding.key for step in reply.next_steps] == ["diverted"]
 
 
 def test_address_in_the_vpc_of_another_nic_needs_a_route(cluster: ChangedCluster) -> None:

@@ -6,13 +6,15 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.diagnosis.exit_rules import leaves_ovn
-from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES
+from ko_tui.backend.paths.diagnosis.flow_notes import EndpointNote
 from ko_tui.backend.paths.diagnosis.next_steps import steps_by_flows
 from ko_tui.backend.paths.trace.model import TracePlan
+from ko_tui.backend.paths.trace.neighbour import UnresolvedNextHop
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.effects import UNCERTAIN
@@ -120,9 +122,9 @@ def test_the_verdict_states_nat_outgoing_if_it_applies(
     plan = replace(result.plan, source=replace(result.plan.source, kind=kind))
     packet = plan.traced(result.leg.flows)
     without_subnets = leaves_ovn(packet, Model(None))
-    assert without_subnets is not None and "nat_outgoing" not in without_subnets.facts
-    finding = leaves_ovn(packet, with_nat_outgoing(in_subnet))
-    assert finding is not None and finding.facts.get("nat_outgoing") is in_verdict
+    assert without_subnets is not None and "nat_outgoing" not in without_subnets.facts()
+    finding = Finding.of(leaves_ovn(packet, with_nat_outgoing(in_subnet)))
+    assert finding.facts.get("nat_outgoing") is in_verdict
     assert ("natOutgoing" in finding.title) == (in_verdict is not None)
     assert ("rule 1 of natOutgoingPolicyRules" in finding.title) == (in_subnet is None)
 
@@ -193,7 +195,7 @@ def test_a_given_endpoint_is_the_destination_from_then_on(model: Cluster) -> Non
 
 def test_a_next_hop_that_is_not_resolved_yet_is_only_a_note(model: Cluster) -> None:
     result = traced(model, "default/web-0 8.8.8.8 icmp")
-    note = result.diagnosis.find({"unresolved_next_hop"})
+    note = result.diagnosis.find(UnresolvedNextHop)
     assert result.works and note and "203.0.113.1" in note.title
 
 
@@ -258,7 +260,7 @@ def test_what_is_odd_about_the_packet_is_told_first_and_once(model: Cluster, lin
 def test_of_a_usual_packet_nothing_odd_is_told(model: Cluster, line: str) -> None:
     result = traced(model, line)
     assert result.diagnosis.is_by_flows
-    assert {note.key for note in result.diagnosis.notes} <= ENDPOINT_NOTES
+    assert all(isinstance(note.fault, EndpointNote) for note in result.diagnosis.notes)
     assert not any("ip route get" in note for note in result.explained.notes)
 
 

@@ -16,6 +16,7 @@ from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.facts.controller import controller_flags, controller_release
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
+from ko_tui.backend.paths.diagnosis.install_rules import ProxyNote
 from ko_tui.backend.paths.reach import reachability
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.request import parse_line
@@ -79,7 +80,7 @@ def test_a_trace_names_the_proxy_and_the_failing_endpoint(
     clusters: Clusters, install: str, sender: str
 ) -> None:
     result = traced(clusters[install], "client svc/mixed tcp 80")
-    note = result.diagnosis.find({"service_proxy"})
+    note = result.diagnosis.find(ProxyNote)
     assert note is not None and note.facts["proxy"] == install
     assert {path.endpoint.pod: path.responds for path in result.paths} == {
         "shop/mixed-1": True,

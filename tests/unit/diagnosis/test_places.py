@@ -10,15 +10,17 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import ExecTimeoutError, ForbiddenError, NotFoundError
 from ko_tui.backend.model.facts import ports
 from ko_tui.backend.model.facts.port_bindings import PortBindings
+from ko_tui.backend.model.finding import Finding, NotRead
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_path
 from ko_tui.backend.paths.diagnosis import endpoint_rules, exit_rules, places, route_rules, service_rules
-from ko_tui.backend.paths.diagnosis.details import TUNNEL_NOT_SHOWN
-from ko_tui.backend.paths.diagnosis.model import Diagnosis, flow_notes
+from ko_tui.backend.paths.diagnosis.flow_notes import TunnelNotShown, flow_notes
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.places import Place, Rule, visit_places
 from ko_tui.backend.paths.diagnosis.traced_packet import Observations, TracedPacket
+from ko_tui.backend.paths.faults import FlowEnd
 from ko_tui.backend.paths.hops import last_described, obstacle
+from ko_tui.backend.paths.trace.deciding_packet import UnequalNextHops
 from ko_tui.backend.paths.trace.plan import prepare_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.errors import PolicyRefusal
@@ -71,7 +73,7 @@ def diagnose(trace: TracedPacket) -> Diagnosis:
 
 
 def finding_with(verdict: Effect) -> Rule:
-    return lambda _trace, _model: verdict_finding(str(verdict), verdict, "")
+    return lambda _trace, _model: FlowEnd(Reason.NONE, str(verdict), verdict)
 
 
 CASES = {
@@ -93,7 +95,7 @@ CASES = {
         route_rules.unequal_next_hops,
         replace(
             delivered(),
-            observed=Observations(ecmp=verdict_finding("next_hops", Effect.STOPS_SOME, "No route.")),
+            observed=Observations(ecmp=Finding.of(UnequalNextHops(1, 2, "No route", Effect.STOPS_SOME))),
         ),
         Effect.STOPS_SOME,
     ),
@@ -113,7 +115,8 @@ CASES = {
 @pytest.mark.parametrize("key", CASES)
 def test_a_rule_finds_its_fault(key: str) -> None:
     rule, trace, verdict = CASES[key]
-    finding = rule(trace, Model(None))
+    found = rule(trace, Model(None))
+    finding = found if isinstance(found, Finding) else Finding.of(found)
     assert (finding.key, finding.verdict) == (key, verdict)
     assert "{" not in finding.title + finding.next_step
     assert finding in diagnose(trace).findings
@@ -184,15 +187,16 @@ def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.Monke
     monkeypatch.setattr(ports, "port_bindings", raising(ForbiddenError("denied")))
     result = trace_whole_path(session, allowed)
     assert (result.works, result.diagnosis.reason_key) == (None, "path_unread")
-    assert result.diagnosis.find({"unread"}).facts["name"] == "Port_Binding"
+    assert result.diagnosis.find(NotRead).facts["name"] == "Port_Binding"
     assert trace_whole_path(session, refused).diagnosis.reason_key == "acl"
 
 
 def test_the_note_on_a_gateway_has_its_key() -> None:
     session = changed_model()
     result = trace_request(session, parse_line("default/dhcp-pod 8.8.8.8 icmp"))
-    assert TUNNEL_NOT_SHOWN in {note.key for note in flow_notes(explain_trace(result.leg.flows.trace))}
-    assert result.diagnosis.find({TUNNEL_NOT_SHOWN}) is None
+    notes = flow_notes(explain_trace(result.leg.flows.trace))
+    assert [note.key for note in notes if isinstance(note.fault, TunnelNotShown)] == ["gateway"]
+    assert result.diagnosis.find(TunnelNotShown) is None
 
 
 @pytest.mark.sample(cases=1)

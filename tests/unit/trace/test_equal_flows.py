@@ -7,7 +7,7 @@ import pytest
 from ko_tui.backend.access.snapshot.source import SnapshotSource
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.paths.connection.tracing import trace_request
-from ko_tui.backend.paths.diagnosis.model import TIE
+from ko_tui.backend.paths.diagnosis.doubts import EqualPriority
 from ko_tui.backend.paths.trace.local import simulate_like_ovn_trace
 from ko_tui.backend.paths.trace.request import parse_line
 from tests.support.changed_model import changed_model
@@ -50,7 +50,7 @@ def notes(*flows: tuple[str, str]) -> list[str]:
     printed = result.explained.trace.text
     live = simulate_like_ovn_trace(session, result.plan, lambda: printed, Model(session), None)
     assert live is not None
-    assert [note.title for note in live.notes if note.key == TIE] == found
+    assert [note.title for note in live.notes if note.key == EqualPriority.key] == found
     return found
 
 

@@ -11,6 +11,7 @@ from ko_tui.backend.paths.connection import reply, summary, traffic
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.diagnosis import details, routing_subjects
+from ko_tui.backend.paths.diagnosis.flow_notes import TunnelNotShown
 from ko_tui.backend.paths.diagnosis.traced_packet import translates_destination
 from ko_tui.backend.paths.hops import Basis, Hop, Part, obstacle
 from ko_tui.backend.paths.reach import examples
@@ -72,7 +73,7 @@ def test_a_node_has_changed_if_its_trace_ends_elsewhere_or_now_agrees(
 @pytest.mark.parametrize(("node", "is_shown"), [("worker", True), ("", False)])
 def test_a_packet_from_outside_has_no_note_on_the_tunnel_to_its_gateway(node: str, is_shown: bool) -> None:
     trace = Facts(unresolved_hop="", flows=Facts(nodes=()), source=Facts(node=node))
-    assert bool(details._shown_notes(trace, [Facts(key=details.TUNNEL_NOT_SHOWN)])) is is_shown
+    assert bool(details._shown_notes(trace, [Facts(fault=TunnelNotShown(""))])) is is_shown
 
 
 def test_a_lost_request_opens_on_its_step_and_a_reply_or_a_success_on_a_stage() -> None:

@@ -12,6 +12,7 @@ from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.connection.tracing import trace_reply, trace_request
 from ko_tui.backend.paths.hops import Hop
+from ko_tui.backend.paths.trace.neighbour import UnresolvedNextHop
 from ko_tui.backend.paths.trace.request import parse_line
 from ko_tui.ovn.effects import Basis, Part
 from ko_tui.ovn.explain.catalogue import meaning_of
@@ -235,7 +236,7 @@ def test_a_packet_that_waits_for_arp_is_followed_to_its_end(model: Cluster) -> N
     last = rail.stages[rail.path[-1]]
     assert (rail.outcome.port, last.packet["ip4.src"]) == ("localnet.ovn-external", "203.0.113.254")
     assert (last.assumed, last.packet["eth.dst"]) == (True, "?")
-    assert result.works and result.diagnosis.find({"unresolved_next_hop"})
+    assert result.works and result.diagnosis.find(UnresolvedNextHop)
 
 
 def test_no_reply_is_assumed_of_an_address_that_no_pod_has(model: Cluster) -> None:

@@ -15,7 +15,7 @@ from ko_tui.backend.model.facts.switch_ports import BRIDGE
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.objects.readiness import NatUnready
 from ko_tui.backend.network.objects.subject import ObjectStatus
-from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
+from ko_tui.backend.paths.diagnosis.exit_rules import BehindNodes
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import STOPPING
 from ko_tui.ovn.packet import Protocol
@@ -71,7 +71,7 @@ def _explain_silent_server(cluster: Cluster, path: PathCapture) -> Finding:
 
 def _needed_route(path: PathCapture) -> Finding | None:
     """Return the route that the physical network needs to an overlay pod."""
-    finding = path.result.diagnosis.find({BEHIND_NODES})
+    finding = path.result.diagnosis.find(BehindNodes)
     return finding and Finding.of(FromTrace(finding.title, finding.next_step))
 
 

@@ -16,7 +16,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import gateway_behind, interface_to
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.bindings import known_chassis
-from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
+from ko_tui.backend.paths.diagnosis.exit_rules import BehindNodes
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import STOPPING
@@ -98,7 +98,7 @@ def _last_point(cluster: Cluster, path: PathCapture) -> CapturePoint | None:
     )
     if receiver is None:
         return None
-    if not receiver.lsp or path.result.diagnosis.find({BEHIND_NODES}):
+    if not receiver.lsp or path.result.diagnosis.find(BehindNodes):
         return _exit_point(path, receiver)
     if receiver.kind != "node":
         return _gateway_exit_point(cluster, path, receiver) or _point_of(cluster, receiver)

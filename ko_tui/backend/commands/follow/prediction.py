@@ -17,8 +17,8 @@ from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.reply import walk_reply
 from ko_tui.backend.paths.connection.tracing import trace_one_path
-from ko_tui.backend.paths.diagnosis.exit_rules import BEHIND_NODES
-from ko_tui.backend.paths.hops import PATH_UNREAD, PHYSICAL_ROUTE
+from ko_tui.backend.paths.diagnosis.exit_rules import BehindNodes
+from ko_tui.backend.paths.faults import PathUnread, PhysicalRoute
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.ofproto import NoDatapathTrace, trace_datapath
@@ -31,9 +31,9 @@ from ko_tui.texts.i18n import N_, join
 
 _OFPROTO_SECONDS = 5  # after which ovs-vswitchd counts as unresponsive
 _DOUBTS = (
-    BEHIND_NODES,
-    PATH_UNREAD,
-    PHYSICAL_ROUTE,
+    BehindNodes.key,
+    PathUnread.key,
+    PhysicalRoute.key,
     Disconnected.key,
     Stuck.key,
 )  # they make a trace unknown, but lose no packet themselves

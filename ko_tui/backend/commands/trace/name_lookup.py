@@ -14,7 +14,8 @@ from ko_tui.backend.paths.connection.crashed_checks import trace_check
 from ko_tui.backend.paths.connection.judge import worst_path
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop
+from ko_tui.backend.paths.faults import PathUnread
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.plan import make_plan, preview_plan
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -73,7 +74,7 @@ def add_name_lookup(
     title = tr("The path of the DNS lookup was only partly read. The address is reachable.")
     text = lookup.diagnosis.headline if lookup else tr("not read up to the name server")
     return result.depending_on(
-        Hop.unread(Part.DNS, client, verdict_finding(PATH_UNREAD, Effect.NOT_READ, title), text)
+        Hop.unread(Part.DNS, client, verdict_finding(PathUnread.key, Effect.NOT_READ, title), text)
     )
 
 

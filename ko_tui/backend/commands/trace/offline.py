@@ -16,8 +16,8 @@ from ko_tui.backend.commands.trace.reporting import explained_fields
 from ko_tui.backend.commands.trace.reports import FlowsReport, SimulatorOutput
 from ko_tui.backend.commands.trace.why_not import explain_drops
 from ko_tui.backend.model.flows.owners import NorthboundRows
-from ko_tui.backend.paths.diagnosis.model import undefined_path
-from ko_tui.backend.paths.diagnosis.wording import note_text
+from ko_tui.backend.paths.diagnosis.doubts import undefined_path
+from ko_tui.backend.paths.diagnosis.flow_notes import note_text
 from ko_tui.backend.paths.trace.local import simulation_notes
 from ko_tui.backend.paths.trace.request import TraceRequest, with_settings
 from ko_tui.errors import KoError, UsageError, reason_of

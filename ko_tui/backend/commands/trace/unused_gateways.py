@@ -35,7 +35,7 @@ MAX_NOTES = 2
 def with_unused_gateways(model: Model, result: Connection) -> Connection:
     """Return a connection with a note for each such object. The advice for one that is not ready comes first."""
     notes = unused_gateway_notes(model, result)
-    steps = [NextStep(note.key, note.next_step) for note in notes if note.severity is Severity.WARNING]
+    steps = [NextStep.of(note) for note in notes if note.severity is Severity.WARNING]
     if steps and not result.path.end.passes:
         result = result.showing(result.path.explaining_end(next_steps=(*steps, *result.path.end.next_steps)))
     return result.noting(*notes)

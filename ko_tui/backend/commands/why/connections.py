@@ -30,7 +30,8 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
 from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
-from ko_tui.backend.paths.hops import PATH_UNREAD, PHYSICAL_ROUTE, Hop
+from ko_tui.backend.paths.faults import PathUnread, PhysicalRoute
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Part
 from ko_tui.ovn.packet import split_port
@@ -86,8 +87,10 @@ def connection_steps(
         steps.append(_unverified("dns", tr("Its name server is not known, or is not reached through OVN.")))
     steps += needs.unread_resolver()
     steps += _outside_steps([each for each in followed if each.needed.purpose == "outside"])
-    notes = (result.diagnosis.find({BETWEEN_NODES}) for result in results if isinstance(result, Connection))
-    steps += filter(None, notes)
+    notes = (
+        note for result in results if isinstance(result, Connection) for note in result.diagnosis.findings
+    )
+    steps += (note for note in notes if note.key == BETWEEN_NODES)
     steps += _unready_gateways(cluster, results)
     can_probe = cluster.live and not probe and any(each.may_probe for each in needed)
     return _without_consequences(list(map(_with_probe_advice, steps)) if can_probe else steps)
@@ -221,7 +224,7 @@ def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Ite
             is_inside = not (
                 target == "outside"
                 or each.needed.is_physical
-                or summary.reason in (PHYSICAL_ROUTE, PATH_UNREAD)
+                or summary.reason in (PhysicalRoute.key, PathUnread.key)
             )
             yield _unverified(target, summary.why, is_unread=summary.is_unread or is_inside)
     for (outcome, limit), addresses in alike.items():

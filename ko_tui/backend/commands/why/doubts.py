@@ -28,7 +28,7 @@ def coverage_notes(needed: NeededConnection, result: Connection, *, probe: bool)
         yield tr("one server was read")
     if probe and needed.nic.vm:
         yield tr("not probed: a probe cannot start in a guest")
-    elif failure := result.diagnosis.find({"probe.not_run"}):
+    elif failure := next((each for each in result.diagnosis.findings if each.key == "probe.not_run"), None):
         yield failure.title
     elif probe:
         yield tr("probed") if needed.may_probe else tr("not probed: no external address is known")

@@ -6,26 +6,27 @@ from collections.abc import Iterable, Mapping
 from msgspec.structs import replace
 
 from ko_tui.backend.model.advice import without_commands
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.packet_findings import info_note, verdict_finding
+from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection import judge
 from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.connection.judge import deciding_hop, worst_path
-from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, PROXY_NOTE
+from ko_tui.backend.paths.diagnosis.flow_notes import EndpointNote, RandomEndpoint
+from ko_tui.backend.paths.diagnosis.install_rules import ProxyNote
 from ko_tui.backend.paths.diagnosis.model import (
     CAUSE_OF,
-    ENDPOINT_NOTES,
-    KERNEL_ROUTES,
-    OFFER_PROBE,
     SERVICE_SUMMARY,
     SOURCE_HASH,
     Diagnosis,
+    KernelRoute,
 )
 from ko_tui.backend.paths.hops import Hop, NextStep
+from ko_tui.backend.paths.trace.proxy import PastProxy
 from ko_tui.ovn.effects import LOSING, STOPPING, UNCERTAIN, Basis, Effect
 from ko_tui.ovn.packet import host_of
 from ko_tui.texts.catalog import text_for
@@ -34,17 +35,29 @@ from ko_tui.texts.i18n import abbreviate, join, tr
 MAX_NAMED = 3  # endpoints in one sentence
 
 
+class RespondingEndpoints(EndpointNote, frozen=True):
+    """These endpoints of a Service are reachable."""
+
+    key = "responding_endpoints"
+    not_in_facts = ("names",)
+    endpoints: list[str]
+    names: str
+
+    @property
+    def title(self) -> str:
+        return tr("Reachable: {endpoints}.", endpoints=self.names)
+
+
 def diagnosis(connection: ConnectionData) -> Diagnosis:
     """Return the explanation of the hop that decides, with a summary if the endpoints of a Service differ."""
     hop = deciding_hop(connection)
     notes = _notes(connection, hop)
     causes = (note for note in notes if CAUSE_OF in note.facts and note.next_step)
-    steps = [*(NextStep(cause.key, cause.next_step) for cause in causes), *_next_steps(connection, hop)]
+    steps = [*(NextStep.of(cause) for cause in causes), *_next_steps(connection, hop)]
     if hop is not worst_path(connection).end or not _needs_summary(connection):
         return Diagnosis(hop, notes, hop.causes, steps)
     if responding := {address: path for address, path in connection.endpoints.items() if path.responds}:
-        text = tr("Reachable: {endpoints}.", endpoints=_names(responding.values()))
-        notes.append(info_note("responding_endpoints", text, endpoints=sorted(responding)))
+        notes.append(Finding.of(RespondingEndpoints(sorted(responding), _names(responding.values()))))
     return Diagnosis(hop, notes, _endpoint_causes(connection), steps, _summary(connection))
 
 
@@ -86,7 +99,7 @@ def _notes(connection: ConnectionData, deciding: Hop) -> list[Finding]:
     """Return the notes of the shown path, and the doubts that neither decide nor have a row."""
     path = connection.path
     hidden = _superseded_notes(connection, deciding)
-    notes = [note for leg in path.legs for note in leg.notes if note.key not in hidden]
+    notes = [note for leg in path.legs for note in leg.notes if not isinstance(note.fault, hidden)]
     problems = (hop for hop in path.request if hop.finding and is_of_problem(hop.finding))
     others = (hop.statement for hop in (*problems, *connection.shared) if not (hop.passes or hop.text))
     notes += (replace(other, verdict=None) for other in others if deciding.basis is not Basis.OBSERVED)
@@ -94,16 +107,16 @@ def _notes(connection: ConnectionData, deciding: Hop) -> list[Finding]:
     return [note for note in dict.fromkeys((*notes, *connection.notes)) if note.title not in stated]
 
 
-def _superseded_notes(connection: ConnectionData, deciding: Hop) -> set[str]:
-    """Return the keys of the notes on a leg that later hops have settled."""
+def _superseded_notes(connection: ConnectionData, deciding: Hop) -> tuple[type[Fault], ...]:
+    """Return the classes of the notes on a leg that later hops have settled."""
     path = connection.path
-    hidden: set[str] = set(KERNEL_ROUTES) if path.is_read else set()
+    hidden: tuple[type[Fault], ...] = (KernelRoute,) if path.is_read else ()
     if any(hop.text and (hop.stops or hop.effect is Effect.REWRITES) for hop in path.hops):
-        hidden |= {PROXY_NOTE, PAST_PROXY}  # the rows show what the node really does
+        hidden += ProxyNote, PastProxy  # the rows show what the node really does
     if deciding.basis is Basis.OBSERVED or (deciding.text and not deciding.passes):
-        hidden |= ENDPOINT_NOTES
+        hidden += (EndpointNote,)
     if any(note.key == SOURCE_HASH for note in connection.notes):
-        hidden.add("random_endpoint")
+        hidden += (RandomEndpoint,)
     return hidden
 
 
@@ -113,9 +126,9 @@ def _next_steps(connection: ConnectionData, hop: Hop) -> list[NextStep]:
         path.next_steps if hop is path.end and hop.passes and path.next_steps is not None else hop.next_steps
     )
     if connection.offers_probe and not (hop.passes or hop.is_loss):
-        steps = (NextStep(OFFER_PROBE, tr("Use --probe to test it with real packets.")), *steps)
-    texts = ((step.key, without_commands(step.text, _own_commands(connection))) for step in steps)
-    return [NextStep(key, text) for key, text in texts if text]
+        steps = (NextStep(tr("Use --probe to test it with real packets.")), *steps)
+    shortened = (replace(step, text=without_commands(step.text, _own_commands(connection))) for step in steps)
+    return [step for step in shortened if step.text]
 
 
 def _own_commands(connection: ConnectionData) -> list[str]:

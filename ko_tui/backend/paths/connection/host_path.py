@@ -7,7 +7,8 @@ from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.service import notes_for_any_endpoint
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
-from ko_tui.backend.paths.hops import PATH_UNREAD, PHYSICAL_ROUTE, Hop, NextStep, obstacle, with_texts
+from ko_tui.backend.paths.faults import PathUnread, PhysicalRoute
+from ko_tui.backend.paths.hops import Hop, NextStep, obstacle, with_texts
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.texts.i18n import tr
@@ -35,7 +36,7 @@ def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
         skips_ovn=sent is None
         and (
             end is None
-            or end.statement.key != PATH_UNREAD
+            or end.statement.key != PathUnread.key
             or any(hop.part is Part.WIRE for hop in record.request)
         ),
     )
@@ -53,7 +54,7 @@ def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
 def _without_fault(walk: Walk, path: Path) -> Path:
     title = tr("No fault was found on the path to {name} and back.", name=walk.server)
     difference = path.legs[0].difference
-    steps = (NextStep(difference.key, difference.next_step),) if difference else ()
+    steps = (NextStep.of(difference),) if difference else ()
     request = with_texts(
         path.request,
         path.request[-1],
@@ -79,7 +80,7 @@ def _completed(path: Path, logical: Path, *, has_entered: bool) -> Path:
         return replace(explained, skips_ovn=False)
     if logical.ends_in_reply:
         # The databases name the route that sends it to the physical network.
-        read = (hop for hop in path.reply if hop.passes or hop.statement.key != PHYSICAL_ROUTE)
+        read = (hop for hop in path.reply if hop.passes or hop.statement.key != PhysicalRoute.key)
         reply = logical.reply if expected.is_loss else (*read, expected)
         return replace(path, reply=reply, reply_leg=logical.reply_leg)
     if not has_entered:

@@ -35,7 +35,8 @@ from ko_tui.backend.paths.connection.tunnels import tunnel_port
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep
+from ko_tui.backend.paths.faults import PathUnread
+from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.recorded import has_stacks, has_whole_path
 from ko_tui.ovn.effects import Effect, Part
@@ -96,7 +97,7 @@ def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
         title = tr("The pods' kernels are not read for a packet that a NAT gateway sends back into its VPC.")
         return logical.showing(
             logical.path.followed_by(
-                Hop.unread(Part.ROUTE, "", verdict_finding(PATH_UNREAD, Effect.NOT_READ, title))
+                Hop.unread(Part.ROUTE, "", verdict_finding(PathUnread.key, Effect.NOT_READ, title))
             )
         )
     predicted = replace(logical.leg, model=current_model(cluster))
@@ -114,7 +115,7 @@ def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
     result = _from_walks(logical, predicted, check_switches(cluster, walks), others[MAX_ENDPOINTS - 1 :])
     end = result.path.end
     if note := read_or(None, loss_between_nodes, end.statement.key, result):
-        advised = result.path.explaining_end(next_steps=(NextStep(note.key, note.next_step),))
+        advised = result.path.explaining_end(next_steps=(NextStep.of(note),))
         return result.showing(advised).noting(note)
     return result
 
@@ -159,7 +160,7 @@ def _from_walks(
     shown = next(address for address, path in paths.items() if path is worst)
     title = tr("The kernels of only {count} endpoints are read.", count=len(walks))
     gap = Hop.unread(
-        Part.SOCKET, "", verdict_finding(PATH_UNREAD, Effect.NOT_READ, title, tr(CHECK_ONE_ENDPOINT))
+        Part.SOCKET, "", verdict_finding(PathUnread.key, Effect.NOT_READ, title, tr(CHECK_ONE_ENDPOINT))
     )
     paths |= {address: known.get(address, Path(worst.legs, ())).followed_by(gap) for address in unread}
     order = [address for address in known | paths if address in paths]

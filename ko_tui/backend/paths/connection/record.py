@@ -10,7 +10,8 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.model.untyped import untyped_replace
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
+from ko_tui.backend.paths.faults import PathUnread
+from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
@@ -161,6 +162,6 @@ def reading(part: Part, place: str) -> Iterator[None]:
         if not isinstance(failure, NoDestinationMacError):  # that concerns the next hop, and not this place
             title = tr("{name} could not be read: {why}", name=place, why=title)
         finding = verdict_finding(
-            PATH_UNREAD, Effect.NOT_READ, title, error.advice, place=place, is_not_saved=error.is_not_saved
+            PathUnread.key, Effect.NOT_READ, title, error.advice, place=place, is_not_saved=error.is_not_saved
         )
         raise PathEnds(Hop.unread(part, place, finding, tr("not read: {why}", why=error.what))) from None

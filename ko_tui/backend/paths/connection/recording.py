@@ -57,7 +57,7 @@ def unless_outdated(
     read = as_recorded(result, result.recorded_at)
     is_same_path = path_works is (probe.path_works if probe else read.works)
     agrees = replayed.works is read.works and not (have_arrived and read.works is False)
-    if (is_same_path or agrees) and not result.diagnosis.find({RECORDED_DIFFERS}):
+    if (is_same_path or agrees) and all(each.key != RECORDED_DIFFERS for each in result.diagnosis.findings):
         return replayed
     title = tr(
         "The packets of {time} are ignored: the path had a different result then.",

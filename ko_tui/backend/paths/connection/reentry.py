@@ -14,7 +14,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import node_with_address, owner_of_address
 from ko_tui.backend.model.unread import UnreadError, read_if_available
 from ko_tui.backend.paths.connection.data import Path
-from ko_tui.backend.paths.diagnosis.internal_addresses import UNTRANSLATED
+from ko_tui.backend.paths.diagnosis.exit_rules import ReroutedOut
+from ko_tui.backend.paths.diagnosis.internal_addresses import ClusterIpLeaves
 from ko_tui.backend.paths.hops import Hop, physical_route, unread_gateway
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.errors import KoError
@@ -60,7 +61,7 @@ def reentry_hop(path: Path) -> Hop | None:
 
 def is_diverted(leg: Leg) -> bool:
     """Return whether a route sends a request out of the cluster, although its destination is inside."""
-    return leg.end.statement.key in ("rerouted_out", UNTRANSLATED) and not leg.traced.is_reply
+    return isinstance(leg.end.statement.fault, ReroutedOut | ClusterIpLeaves) and not leg.traced.is_reply
 
 
 def _enters_again(leg: Leg, address: str) -> bool:

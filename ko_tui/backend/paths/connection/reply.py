@@ -30,7 +30,8 @@ from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
 from ko_tui.backend.paths.diagnosis.route_rules import diverting_route
 from ko_tui.backend.paths.diagnosis.service_rules import STATELESS_ACTION
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, NextStep, physical_route
+from ko_tui.backend.paths.faults import PathUnread
+from ko_tui.backend.paths.hops import Hop, NextStep, physical_route
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
 from ko_tui.backend.paths.trace.plan import plan_between
@@ -68,9 +69,7 @@ def walk_reply(
     try:
         plan = _plan_traceable_reply(request.model.cluster, request, known)
     except WrongGatewayError as error:
-        return replace(
-            path, reply=(_loss(Part.ROUTE, error.what, NextStep("wrong_gateway", error.next_step)),)
-        )
+        return replace(path, reply=(_loss(Part.ROUTE, error.what, NextStep(error.next_step)),))
     reply = trace(plan, connections=request.connections) if plan else None
     if reply is None or _waits_for_router_outside(reply, request.plan.source):
         return path
@@ -80,7 +79,7 @@ def walk_reply(
             "It leaves by another node, unless {node} masquerades the client. That was not read.", node=node
         )
         end: Hop | None = Hop.unread(
-            Part.NAT, node, verdict_finding(PATH_UNREAD, Effect.NOT_READ, title)
+            Part.NAT, node, verdict_finding(PathUnread.key, Effect.NOT_READ, title)
         ).in_reply()
     else:
         end = _reply_obstacle(reply, request)
@@ -108,7 +107,7 @@ def _reply_obstacle(reply: Leg, request: Leg) -> Hop | None:
     ):
         return end.in_reply()  # another zone decides
     if not reply.difference and (route := diverting_route(reply.traced, reply.model, sender)):
-        return replace(lost_reply(reply, route.title), next_steps=(NextStep(route.key, route.next_step),))
+        return replace(lost_reply(reply, route.title), next_steps=(NextStep.of(Finding.of(route)),))
     if sender.kind == "node" and _returns_by_physical_network(reply, request):
         exit_hop = end if end.statement.key in _SENT_OUT else None
         return physical_route(reply.traced.last_address(), exit_hop).in_reply()

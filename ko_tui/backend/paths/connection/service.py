@@ -14,7 +14,7 @@ from ko_tui.backend.model.facts.services import not_an_endpoint
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, pods_of
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.model.packet_findings import info_note, verdict_finding
+from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.simulator import update_simulator
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_pods
@@ -25,7 +25,8 @@ from ko_tui.backend.paths.connection.explanation import why_not
 from ko_tui.backend.paths.connection.logical_walk import walk_neighbours, walk_request, walk_to_endpoint
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.reply import walk_reply
-from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES
+from ko_tui.backend.paths.diagnosis.flow_notes import EndpointNote
+from ko_tui.backend.paths.diagnosis.service_faults import RequestedBackend
 from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.plan import make_plan
@@ -110,22 +111,26 @@ def _showing(result: Connection, endpoint: str, request: Path, cancel: Cancel | 
     return replace(result, shown=shown).showing(replace(path, brief=why_not(quick), next_steps=None))
 
 
+class ShownEndpoint(EndpointNote, frozen=True):
+    key = "shown_endpoint"
+    title = N_("The trace shows endpoint {endpoint}.")
+    endpoint: str
+
+
 def _request_to(cluster: Cluster, result: Connection, endpoint: str, cancel: Cancel | None) -> Path:
     """Trace the request to one endpoint in detail. Its plan keeps the request as it was."""
     request = result.plan.request
     plan = replace(make_plan(cluster, replace(request, backend=endpoint)), through_balancer=True)
     path = walk_request(plan, partial(trace_leg, cluster, cancel=cancel))
     leg = path.legs[0]
-    note = info_note(
-        "shown_endpoint", tr("The trace shows endpoint {endpoint}.", endpoint=endpoint), endpoint=endpoint
-    )
+    note = Finding.of(ShownEndpoint(endpoint))
     leg = replace(leg, plan=replace(leg.plan, request=request), notes=(note, *notes_for_any_endpoint(leg)))
     return replace(path, legs=(leg, *path.legs[1:]))
 
 
 def notes_for_any_endpoint(leg: Leg) -> tuple[Finding, ...]:
     """Return the notes of a leg without those on how its endpoint was chosen."""
-    return tuple(note for note in leg.notes if note.key not in ("backend", *ENDPOINT_NOTES))
+    return tuple(note for note in leg.notes if not isinstance(note.fault, RequestedBackend | EndpointNote))
 
 
 def _walk_all(

@@ -15,8 +15,10 @@ from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.judge import path_outcome, unsent_outcome
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.backend.paths.diagnosis.model import UNCONFIRMED, Diagnosis
-from ko_tui.backend.paths.hops import PATH_UNREAD, PHYSICAL_ROUTE, Hop
+from ko_tui.backend.paths.diagnosis.doubts import UnconfirmedDrop
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.faults import PathUnread, PhysicalRoute
+from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect
@@ -29,7 +31,13 @@ NOT_TRACED = "not_traced"  # the key for an error that is not a verdict
 LIKE_SAMPLE = (
     "like_sample"  # the key for a connection of which only similar ones were followed, and none works
 )
-_UNREAD_REASONS = (PATH_UNREAD, UNCONFIRMED, "reply_not_traced", "unowned_address", "undefined_path")
+_UNREAD_REASONS = (
+    PathUnread.key,
+    UnconfirmedDrop.key,
+    "reply_not_traced",
+    "unowned_address",
+    "undefined_path",
+)
 
 
 class ConnectionSummary(Struct, frozen=True):
@@ -179,7 +187,7 @@ def summarize_connection(request: TraceRequest, result: Connection | KoError) ->
 def _is_unread(hop: Hop) -> bool:
     """Return whether a hop leaves the outcome open, although its part can be read in a healthy cluster."""
     finding = Diagnosis(hop).deciding
-    if hop.passes or hop.is_loss or finding.key == PHYSICAL_ROUTE or finding.facts.get("is_not_saved"):
+    if hop.passes or hop.is_loss or finding.key == PhysicalRoute.key or finding.facts.get("is_not_saved"):
         return False
     is_fault = is_of_problem(finding) and not is_up_to_guest(finding)
     return is_fault or bool(hop.text) or finding.key in _UNREAD_REASONS

@@ -28,8 +28,9 @@ from ko_tui.backend.paths.connection.tunnels import (
     read_tunnel_bridge,
 )
 from ko_tui.backend.paths.connection.walk import Diversion, Walk
-from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
+from ko_tui.backend.paths.diagnosis.doubts import UnconfirmedDrop
+from ko_tui.backend.paths.faults import PathUnread
+from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.ofproto import may_take_equal_flow, trace_datapath
 from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
@@ -61,7 +62,7 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> Sequence[Walk]:
                 Hop.unread(
                     Part.OPENFLOW,
                     "",
-                    verdict_finding(PATH_UNREAD, Effect.NOT_READ, tr("The path was only partly read.")),
+                    verdict_finding(PathUnread.key, Effect.NOT_READ, tr("The path was only partly read.")),
                 )
             )
         return walks
@@ -90,13 +91,13 @@ def unconfirmed_by_openflow(cluster: Cluster, lost: Leg) -> Finding | None:
         error = UnreadError.of(failure, N_("OpenFlow"), lost.plan.source.node)
         if error.is_not_saved and may_skip_unsaved(cluster, lost.plan):
             return None
-        return unconfirmed_drop(unread_finding(error).title, error.advice)
+        return Finding.of(UnconfirmedDrop(unread_finding(error).title, error.advice))
     filtering_port = "" if lost.traced.reason is Reason.MISROUTED else lost.traced.egress_port
     receivers = {lost.plan.destination.lsp, filtering_port} - {""}
     if last.end != "delivered" or receivers.isdisjoint(port.lsp for port in last.outputs):
         return None
     why = tr("The OpenFlow of {node} delivers it.", node=last.node)
-    return unconfirmed_drop(why, tr("List the lookups with --ovs."))
+    return Finding.of(UnconfirmedDrop(why, tr("List the lookups with --ovs.")))
 
 
 def _traceable(walk: Walk) -> list[Leg]:

@@ -38,9 +38,9 @@ from ko_tui.backend.paths.connection.host_reads import receivers_of
 from ko_tui.backend.paths.connection.judge import outlasts_handshake, predicted_hop
 from ko_tui.backend.paths.connection.legs import delivered_packet
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.backend.paths.diagnosis.model import UNRESOLVED
 from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.backend.paths.trace.model import TracePlan
+from ko_tui.backend.paths.trace.neighbour import UnresolvedNextHop
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import Protocol, host_of, split_port, with_port
 from ko_tui.texts.i18n import N_, tr
@@ -366,10 +366,8 @@ def _failure_hop(result: Connection, failure: Failure, seen: Sequence[SeenConnec
     text = tr("The cause was not found in the rules, routes and devices of the path.")
     if failure.effect is Effect.MAY_STOP and in_state(seen, State.OPEN, State.WAITING):
         text = tr("Another connection is open. If it is newer than these attempts, the fault has ended.")
-    unknown = result.diagnosis.find({UNRESOLVED}) or info_note(NO_CAUSE, text)
-    again = NextStep(
-        "traffic.again", tr("A repair shows only after the next attempt. To make one, use --probe.")
-    )
+    unknown = result.diagnosis.find(UnresolvedNextHop) or info_note(NO_CAUSE, text)
+    again = NextStep(tr("A repair shows only after the next attempt. To make one, use --probe."))
     steps = (*hop.next_steps, again) if result.offers_probe and hop.is_loss else hop.next_steps
     return replace(hop, causes=(*causes, unknown), next_steps=steps)
 

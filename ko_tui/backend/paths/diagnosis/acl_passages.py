@@ -12,21 +12,22 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.ports import known_receiver
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.backend.model.names.lookup import endpoint_of_port, owner_of_address
-from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.model.path import AclPassage
 from ko_tui.backend.model.problem import Problem
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
+from ko_tui.backend.model.traits import Trait
+from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS, TrafficDirection
 from ko_tui.backend.network.policies.expected_acls import ExpectedAcl, PortFilter
 from ko_tui.backend.paths.diagnosis.cause import with_first_backend
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.backend.paths.faults import SEE_STATUS
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, port_group
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
@@ -35,7 +36,7 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.packet import IP_PROTOCOLS, Packet
 from ko_tui.ovn.reason import Reason
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 lazy from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 lazy from ko_tui.backend.network.row_checks import check_rows_of, harmful
@@ -196,28 +197,52 @@ def _consequence(passage: _Passage) -> str:
     return tr("This connection should be blocked.")
 
 
+class _SkippedPolicy(Fault, frozen=True):
+    traits = Trait.SKIPS_POLICY
+    owner: ObjectRef
+
+    @property
+    def kind(self) -> str:
+        return self.owner.kind
+
+    @property
+    def name(self) -> str:
+        return self.owner.path
+
+    def facts(self) -> dict[str, object]:
+        return {"skips_policy": True}
+
+
+class PolicyNotApplied(_SkippedPolicy, frozen=True):
+    key = "policy_drift"
+    title = N_("{kind} {name} should block this connection, but the logical flows do not apply its ACLs.")
+    advice = SEE_STATUS
+
+
+class AllowedByHand(_SkippedPolicy, frozen=True):
+    """It has the key of the problem of that ``acl``."""
+
+    title = N_(
+        "{kind} {name} should block this connection, but an ACL that Kube-OVN did not write allows it: {seen}."
+    )
+    acl: Difference
+
+    @property
+    def key(self) -> str:
+        return self.acl.key  # type: ignore[for-output]
+
+    @property
+    def seen(self) -> str:
+        return self.acl.describe()
+
+    @property
+    def advice(self) -> str:
+        return tr("Find out whether it is intended: ko-tui nbctl list ACL {uuid}", uuid=self.acl.subject.name)
+
+
 def _without_difference(owner: ObjectRef, passage: _Passage, problems: Sequence[Problem]) -> Finding | None:
     """Return why a policy whose rows are right does not drop a packet: another ACL wins, or the flows lack its own."""
-    by_hand = next((problem for problem in problems if problem.owner and problem.owner.kind == "ACL"), None)
-    values = {"kind": owner.kind, "name": owner.path}
-    if by_hand is not None:
-        title = tr(
-            "{kind} {name} should block this connection, but an ACL that Kube-OVN did not write allows it: {seen}.",
-            seen=by_hand.facts()["seen"],
-            **values,
-        )
-        advice = tr(
-            "Find out whether it is intended: ko-tui nbctl list ACL {uuid}", uuid=by_hand.subject.name
-        )
-    elif not passage.flows:
-        title = tr(
-            "{kind} {name} should block this connection, but the logical flows do not apply its ACLs.",
-            **values,
-        )
-        advice = tr("See ko-tui status.")
-    else:
-        return None
-    key = by_hand.key if by_hand else "policy_drift"
-    return untyped_finding(
-        Severity.WARNING, key, title, facts={SKIPS_POLICY: True}, next_step=advice, cause=owner
-    )
+    for acl in differences_in(problems):
+        if acl.owner.kind == "ACL":
+            return Finding.of(AllowedByHand(owner, acl))
+    return None if passage.flows else Finding.of(PolicyNotApplied(owner))

@@ -9,7 +9,7 @@ from enum import Enum, auto
 from functools import partial
 
 from msgspec import Struct
-from msgspec.structs import asdict, replace
+from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
@@ -29,10 +29,8 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.kinds import kubernetes_owner
 from ko_tui.backend.model.names.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.model.rows import address_set, northbound_rows
-from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import object_fact
 from ko_tui.backend.model.simulator import southbound_is_cached
-from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
 from ko_tui.backend.network.policies.decoding import decode_policy
 from ko_tui.backend.network.policies.explanations import (
@@ -45,6 +43,22 @@ from ko_tui.backend.network.policies.explanations import (
 from ko_tui.backend.network.policies.peers import Peer
 from ko_tui.backend.network.policies.policy import Policy
 from ko_tui.backend.paths.diagnosis.deciding_route import ROUTE_PREFIX, route_name
+from ko_tui.backend.paths.diagnosis.deciding_rules import (
+    ClusterPolicyRule,
+    DecidingRoute,
+    DeletedPolicy,
+    DiscardRoute,
+    NetworkPolicyRule,
+    OtherPlatformAcl,
+    PrivateSubnet,
+    Refused,
+    RemovedAcl,
+    RouteNotUsed,
+    RouterPolicy,
+    SecurityGroupRule,
+    SeveralPolicies,
+    SubnetAcl,
+)
 from ko_tui.backend.paths.diagnosis.kube_ovn_policies import (
     acl_match,
     explain_policy_route,
@@ -71,8 +85,6 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
-UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})
-"""The keys of causes whose title does not name their object."""
 _WHOLE_GROUP = regex(r"port == @([\w.]+) && (?:ip|\(ip4 \|\| ip6\)|\(tcp \|\| udp \|\| sctp\))\)?$")
 
 
@@ -82,18 +94,6 @@ class CauseDetail(Enum):
     PEER = auto()  # why this very peer does not match
     RULE = auto()  # only the rule, so that all peers that fail by it get the same title
     OBJECT = auto()  # the title is not shown, so no labels are read
-
-
-class _Refused(Struct, frozen=True):
-    """A packet that rules refuse.
-
-    ``direction`` is that of the rules, ``peer`` the other end of the connection, and ``target`` the packet's
-    destination address at that point.
-    """
-
-    peer: Peer
-    direction: str
-    target: str
 
 
 def find_cause(trace: TracedPacket, model: Model, detail: CauseDetail = CauseDetail.PEER) -> Finding | None:
@@ -162,35 +162,30 @@ class _CauseSearch(Struct, frozen=True):
         text = tr(
             "Static route {prefix} on {router} discards the packet.", prefix=route_name(stage), router=router
         )
-        return _cause("discard_route", text, self._route_object(stage, router))
+        return Finding.of(DiscardRoute(text, self._route_object(stage, router)))
 
     def _unused_route(self) -> Finding | None:
         router = self.outcome.datapath
         text = unused_route(self.trace, self.model)
-        return _cause("unused_route", text, ObjectRef("Vpc", router)) if text else None
+        return Finding.of(RouteNotUsed(text, ObjectRef("Vpc", router))) if text else None
 
     def _refusing_rule(self, stage: Stage) -> Finding | None:
-        """Return the router policy or ACL that drops the packet, with the fields of :class:`_Refused` as facts."""
+        """Return the router policy or ACL that drops the packet, with the detail :class:`Refused`."""
         if stage.name != "lr_in_policy" and "_acl" not in stage.name:
             return None
         direction = "egress" if stage.name.startswith("ls_in") else "ingress"
         packet = with_first_backend(packet_at(self.outcome, self.trace.flows.stages), self.trace)
         target = packet.get(f"ip{self.trace.packet.family}.dst", "")
-        refused = _Refused(self._peer(packet, direction), direction, target)
+        refused = Refused(self._peer(packet, direction), direction, target)
         cause = self._router_policy(stage) if stage.name == "lr_in_policy" else self._acl(stage, refused)
-        if cause is None:
-            return None
-        return untyped_replace(
-            cause,
-            facts={**cause.facts, "peer": asdict(refused.peer), "direction": direction, "target": target},
-        )
+        return cause and cause.having(refused)
 
     def _router_policy(self, stage: Stage) -> Finding:
         vpc = ObjectRef("Vpc", self.outcome.datapath)
         text = explain_policy_route(Vpc(_get(self.cluster, vpc)), stage)
-        return _cause("router_policy", text, self._route_object(stage, vpc.name) or vpc)
+        return Finding.of(RouterPolicy(text, self._route_object(stage, vpc.name) or vpc))
 
-    def _acl(self, stage: Stage, refused: _Refused) -> Finding | None:
+    def _acl(self, stage: Stage, refused: Refused) -> Finding | None:
         """Return the policy, security group or subnet behind an ACL."""
         use = acl_use(stage)
         if use not in ("acl_np_drop", "acl_sg_deny_all"):
@@ -209,7 +204,7 @@ class _CauseSearch(Struct, frozen=True):
                 return self._network_policies([policy, *self._other_policies(stage, refused, names)], refused)
         return self._other_acl(stage, refused, is_of_switch=group is None)
 
-    def _moved_default_drop(self, stage: Stage, refused: _Refused) -> str | None:
+    def _moved_default_drop(self, stage: Stage, refused: Refused) -> str | None:
         """Return the purpose of a drop for all traffic of a port group. Another release may change its priority."""
         group = _WHOLE_GROUP.search(stage.match)
         if group is None:
@@ -222,7 +217,7 @@ class _CauseSearch(Struct, frozen=True):
         is_policy = owner is not None and owner.kind == "NetworkPolicy"
         return "acl_np_drop" if owner and is_policy and self._network_policy(owner, refused).title else None
 
-    def _security_groups(self, stage: Stage, refused: _Refused) -> Finding | None:
+    def _security_groups(self, stage: Stage, refused: Refused) -> Finding | None:
         pod = self.trace.destination if refused.direction == "ingress" else self.trace.source
         if not pod.lsp:  # a Service or a floating IP
             pod = endpoint_of_port(self.cluster, self.trace.egress_port) or pod
@@ -237,23 +232,23 @@ class _CauseSearch(Struct, frozen=True):
                     name=group.name,
                     match=acl_match(stage.match),
                 )
-                return _cause("security_group", text, group)
+                return Finding.of(SecurityGroupRule(text, group))
         policies = [_policy(self.cluster, group) for group in groups]
         text = explain_security_groups(
             policies, refused.peer, refused.direction, mention_peer=self._mentions_peer
         )
-        return _cause("security_group", text, groups[0])
+        return Finding.of(SecurityGroupRule(text, groups[0]))
 
-    def _private_subnet(self, refused: _Refused) -> Finding | None:
+    def _private_subnet(self, refused: Refused) -> Finding | None:
         reference = ObjectRef("Subnet", self.outcome.datapath)
         subnet = Subnet(_get(self.cluster, reference))
         if not subnet.spec.private:
             return None
         target = refused.target if refused.direction == "ingress" else ""
         text = explain_private_subnet(subnet, refused.peer, target, mention_peer=self._mentions_peer)
-        return _cause("private_subnet", text, reference)
+        return Finding.of(PrivateSubnet(text, reference))
 
-    def _other_policies(self, stage: Stage, refused: _Refused, names: ObjectNames) -> list[ObjectRef]:
+    def _other_policies(self, stage: Stage, refused: Refused, names: ObjectNames) -> list[ObjectRef]:
         """Return the other NetworkPolicies that isolate the same pod. This alone does not load the database."""
         if not southbound_is_cached(self.cluster):
             return []
@@ -262,8 +257,8 @@ class _CauseSearch(Struct, frozen=True):
         owners = map(names.known_port_group, shared.port_groups(shared.of_port(stage.uuid, port, {})))
         return [owner for owner in owners if owner and owner.kind == "NetworkPolicy"]
 
-    def _network_policies(self, policies: Sequence[ObjectRef], refused: _Refused) -> Finding:
-        """Return why none of the policies allows the packet. Several are listed in the fact ``policies``."""
+    def _network_policies(self, policies: Sequence[ObjectRef], refused: Refused) -> Finding:
+        """Return why none of the policies allows the packet."""
         causes = {policy.path: self._network_policy(policy, refused) for policy in policies}
         first = min(causes.values(), key=lambda cause: cause.cause is None)  # one that still exists
         if len(causes) == 1:
@@ -273,31 +268,23 @@ class _CauseSearch(Struct, frozen=True):
             for name, cause in sorted(causes.items())
             if cause.title
         )
-        return untyped_replace(first, title=join(" ", titles), facts={"policies": sorted(causes)})
+        return replace(first, title=join(" ", titles)).having(SeveralPolicies(sorted(causes)))
 
-    def _network_policy(self, policy: ObjectRef, refused: _Refused) -> Finding:
+    def _network_policy(self, policy: ObjectRef, refused: Refused) -> Finding:
         direction = refused.direction
         try:
             decoded = _policy(self.cluster, policy)
         except NotFoundError:
-            return _cause(
-                "deleted_policy",
-                tr(
-                    "NetworkPolicy {name} no longer exists, but OVN still has its ACLs. Check the "
-                    "kube-ovn-controller log.",
-                    name=policy.path,
-                ),
-                None,
-            )
+            return Finding.of(DeletedPolicy(policy.path))
         for number, cidr in overriding_exceptions(decoded, refused.peer, direction):
             if cidr in self._except_set(policy, direction, number):
-                return _cause(
-                    "network_policy", describe_overriding_exception(number, cidr, direction), policy
+                return Finding.of(
+                    NetworkPolicyRule(describe_overriding_exception(number, cidr, direction), policy)
                 )
         text = failed_rule(decoded, refused.peer, direction, mention_peer=self._mentions_peer)
         if text and direction == "egress" and refused.peer.port == "53":
             text = join(" ", (text, tr("DNS needs an egress rule for UDP and TCP 53.")))
-        return _cause("network_policy", text, policy)
+        return Finding.of(NetworkPolicyRule(text, policy))
 
     def _except_set(self, policy: ObjectRef, direction: str, number: int) -> Sequence[str]:
         """Return the networks that OVN excludes from all peers of a rule. From Kube-OVN 1.15 on, there are none."""
@@ -305,36 +292,29 @@ class _CauseSearch(Struct, frozen=True):
         name = f"{group}.{direction}.except.IPv{self.trace.packet.family}.{number - 1}"
         return address_set(self.model, name) or ()
 
-    def _other_acl(self, stage: Stage, refused: _Refused, *, is_of_switch: bool) -> Finding | None:
+    def _other_acl(self, stage: Stage, refused: Refused, *, is_of_switch: bool) -> Finding | None:
         """Return the ACL of a subnet, or the cluster-wide policy, by the northbound row behind a flow."""
         reference = ObjectRef("Subnet", self.outcome.datapath)
         row = flow_objects(self.cluster, [stage.uuid], required="ACL").get(stage.uuid) if stage.uuid else None
         if row is None and stage.uuid and not self._has_acl_for(stage):
-            return _cause(
-                "acl_removed",
-                tr(
-                    "The northbound database no longer has this ACL: ovn-northd has not removed it from the "
-                    "flows. See ko-tui status."
-                ),
-                reference,
-            )
+            return Finding.of(RemovedAcl(reference))
         if row is not None and is_of_other_platform(row):
             text = tr("The ACL belongs to {owner}.", owner=owner_label(row))
-            return _cause("other_platform", text, replace(row, owner=None))
+            return Finding.of(OtherPlatformAcl(text, replace(row, owner=None)))
         policy = self._cluster_policy(row, refused) if row is not None else None
         if policy is not None or not is_of_switch:
             return policy
         subnet = Subnet(_get(self.cluster, reference))
         if row is not None and not subnet_acl_number(subnet, stage):  # it was added by hand
             reference = replace(row, owner=None)
-        return _cause("subnet_acl", explain_subnet_acl(subnet, stage), reference)
+        return Finding.of(SubnetAcl(explain_subnet_acl(subnet, stage), reference))
 
     def _has_acl_for(self, stage: Stage) -> bool:
         """Return whether an ACL gives this flow. Equal ACLs of several switches share a flow, which has no owner."""
         acls = northbound_rows(self.model, "ACL", "priority", "match")
         return any(is_flow_of(stage, acl["priority"], acl["match"]) for acl in acls)
 
-    def _cluster_policy(self, row: ObjectRef, refused: _Refused) -> Finding | None:
+    def _cluster_policy(self, row: ObjectRef, refused: Refused) -> Finding | None:
         policy = kubernetes_owner(row)
         if policy is None or policy.kind not in CLUSTER_POLICY_KINDS:
             return None
@@ -344,7 +324,7 @@ class _CauseSearch(Struct, frozen=True):
             refused.direction,
             partial(self.cluster.objects, NODES),
         )
-        return _cause("cluster_policy", text, policy)
+        return Finding.of(ClusterPolicyRule(text, policy))
 
     @property
     def _mentions_peer(self) -> bool:
@@ -382,7 +362,7 @@ class _CauseSearch(Struct, frozen=True):
                 text = self._describe_route(stage, step.datapath, chosen, is_misrouted=not hop)
             if not text:
                 return None
-            return _cause("route", text, self._route_object(stage, step.datapath))
+            return Finding.of(DecidingRoute(text, self._route_object(stage, step.datapath)))
         return None
 
     @property
@@ -452,11 +432,13 @@ def rules_selecting(cluster: Cluster, cause: Finding) -> Callable[[Endpoint], Ha
 
     Peers with equal values get the same title, apart from their names. Returns None if all peers do.
     """
-    if cause.cause is None or cause.key not in ("network_policy", "cluster_policy", "security_group"):
+    refused = cause.detail(Refused)
+    is_of_policy = isinstance(cause.fault, NetworkPolicyRule | ClusterPolicyRule | SecurityGroupRule)
+    if cause.cause is None or refused is None or not is_of_policy:
         return None
-    direction = cause.facts["direction"]
-    family = 6 if ":" in cause.facts["peer"]["address"] else 4
-    if cause.key == "security_group":
+    direction = refused.direction
+    family = 6 if ":" in refused.peer.address else 4
+    if isinstance(cause.fault, SecurityGroupRule):
         items = cluster.source.list(SecurityGroup.resource).items
         rules = [rule for item in items for rule in decode_policy("SecurityGroup", item).rules(direction)]
         remotes = sorted({network.cidr for rule in rules for network in rule.networks})
@@ -501,10 +483,6 @@ def with_first_backend(packet: Mapping[str, str], trace: TracedPacket) -> Mappin
         return packet
     port = backends[0].rpartition(":")[2]
     return {**packet, address_field: host_of(backends[0]), f"{trace.packet.protocol}.dst": port}
-
-
-def _cause(key: str, title: str, culprit: ObjectRef | None) -> Finding:
-    return untyped_finding(Severity.CRITICAL, key, title, cause=culprit)
 
 
 def _get(cluster: Cluster, reference: ObjectRef) -> KubeObject:

@@ -4,12 +4,11 @@ A router looks up its routes first. A policy can then replace the next hop (ovn-
 """
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
-from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_hop, has_several_hops
+from ko_tui.backend.paths.faults import Composed
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.objects import owner_label
@@ -41,7 +40,20 @@ def is_specific_route(stage: Stage) -> bool:
     return prefix is not None and prefix[1] == "dst" and prefix[3] != "0"
 
 
-def diversion(trace: TracedPacket, model: Model, end: Endpoint, port: str, verdict: Effect) -> Finding | None:
+class Diverted(Composed, frozen=True):
+    """A route or policy sends the packet to another port than that of its destination."""
+
+    key = "diverted"
+    title: str
+    advice: str
+    packet_effect: Effect
+    router: str
+    port: str
+
+
+def diversion(
+    trace: TracedPacket, model: Model, end: Endpoint, port: str, verdict: Effect
+) -> Diverted | None:
     """Return what makes the last router send a packet for ``end`` to another port; None if it passes no router."""
     route = next(
         (step for step in reversed(trace.flows.stages) if step.stage.name == "lr_in_ip_routing"), None
@@ -79,7 +91,7 @@ def diversion(trace: TracedPacket, model: Model, end: Endpoint, port: str, verdi
         )
     if not trace.goes_to_nodes:
         advice = join(" ", (tr("Whether that pod forwards it was not checked."), advice))
-    return verdict_finding("diverted", verdict, title, advice, router=router, port=port)
+    return Diverted(title, advice, verdict, router, port)
 
 
 def _network_of(end: Endpoint, address: str) -> str:

@@ -3,39 +3,53 @@
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import info_note, verdict_finding
+from ko_tui.backend.model.traits import Trait
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.objects.subject import ObjectSettings
 from ko_tui.backend.paths.diagnosis.deciding_route import is_specific_route
-from ko_tui.backend.paths.diagnosis.model import TO_ITSELF
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, chosen_hop
+from ko_tui.backend.paths.faults import Loss, PossibleLoss
 from ko_tui.ovn.addresses import in_networks, networks_overlap
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.ovn.reason import Reason
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 lazy from ko_tui.backend.network.subnets.vpcs import OneWayPeering
 
 NEIGHBOUR_REQUESTS = (Protocol.ARP_REQUEST, Protocol.ND_NS)
 _DHCP_PORTS = ((68, 67), (546, 547))  # client and server, for IPv4 and IPv6
 
 
-def ended_pod(trace: TracedPacket, model: Model) -> Finding | None:
+class PodEnded(Loss, frozen=True):
+    key = "ended"
+    title = N_("{end} has ended ({phase}).")
+    traits = Trait.OTHER_HOST
+    end: str
+    phase: str
+
+
+def ended_pod(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a destination pod that has ended."""
     pod = trace.destination
-    if pod.phase not in ("Succeeded", "Failed"):
-        return None
-    return verdict_finding(
-        "ended",
-        Effect.STOPS,
-        tr("{end} has ended ({phase}).", end=pod.key, phase=pod.phase),
-    )
+    return PodEnded(pod.key, pod.phase) if pod.phase in ("Succeeded", "Failed") else None
 
 
-def other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
+class OtherVpc(Loss, frozen=True):
+    key = "other_vpc"
+    title = N_("{end} is in VPC {vpc}, not in VPC {here}.")
+    advice = N_("VPCs are separate networks. {connect}")
+    traits = Trait.OTHER_HOST
+    connect: str
+    end: str
+    vpc: str
+    here: str
+
+
+def other_vpc(trace: TracedPacket, model: Model) -> Fault | Finding | None:
     """Report a destination in another VPC, to which neither a peering, a route nor a physical network leads."""
     if not _misses_vpc(trace) or _heads_for_physical_network(trace, model):
         return None
@@ -52,12 +66,7 @@ def other_vpc(trace: TracedPacket, model: Model) -> Finding | None:
         advice = tr("These overlap and cannot be peered: use a NAT gateway.")
     else:
         advice = tr("Connect them by VPC peering, or use a NAT gateway.")
-    title = tr(
-        "{end} is in VPC {vpc}, not in VPC {here}.", end=destination.key, vpc=destination.vpc, here=source.vpc
-    )
-    return verdict_finding(
-        "other_vpc", Effect.STOPS, title, tr("VPCs are separate networks. {connect}", connect=advice)
-    )
+    return OtherVpc(advice, destination.key, destination.vpc, source.vpc)
 
 
 def _misses_vpc(trace: TracedPacket) -> bool:
@@ -105,7 +114,21 @@ def _one_way_peering(peerings: set[tuple[str, str]], model: Model) -> Finding | 
     return path_finding(OneWayPeering(ObjectSettings.named(Vpc, own), remote), Effect.STOPS, model.namespace)
 
 
-def other_port(trace: TracedPacket, model: Model) -> Finding | None:
+class OtherPort(Loss, frozen=True):
+    key = "other_port"
+    title = N_("OVN delivers it to {port}, not to {end}.")
+    traits = Trait.OTHER_HOST
+    port: str
+    end: str
+
+
+class OtherPortHasAddress(OtherPort, frozen=True):
+    title = N_("Another port has {address} here, so the packet does not reach {end}.")
+    not_in_facts = ("port",)
+    address: str
+
+
+def other_port(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a packet that is delivered to another logical port than that of the pod that was named."""
     destination = trace.destination
     if not misses_destination(trace) or destination.kind not in WORKLOAD_KINDS or not destination.lsp:
@@ -117,17 +140,10 @@ def other_port(trace: TracedPacket, model: Model) -> Finding | None:
     if trace.last_route and _misses_vpc(trace) and is_on_physical_network(trace, model, destination):
         return None  # that port is the gateway of the VPC
     address = trace.packet.ip_dst
+    ports = ", ".join(trace.outputs)
     if receiver_has_address(trace, model, address):
-        title = tr(
-            "Another port has {address} here, so the packet does not reach {end}.",
-            end=destination.key,
-            address=address,
-        )
-    else:
-        title = tr(
-            "OVN delivers it to {port}, not to {end}.", port=", ".join(trace.outputs), end=destination.key
-        )
-    return verdict_finding("other_port", Effect.STOPS, title)
+        return OtherPortHasAddress(ports, destination.key, address)
+    return OtherPort(ports, destination.key)
 
 
 def receiver_has_address(trace: TracedPacket, model: Model, address: str) -> bool:
@@ -142,15 +158,16 @@ def misses_destination(trace: TracedPacket) -> bool:
     return bool(trace.outputs) and trace.destination.lsp not in trace.outputs
 
 
-def to_itself(trace: TracedPacket, model: Model) -> Finding | None:
+class ToItself(Fault, frozen=True):
+    key = "to_itself"
+    title = N_("{end} is both sender and receiver: the packet stays in its kernel.")
+    packet_effect = Effect.PASSES
+    end: str
+
+
+def to_itself(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a packet that stays in the kernel of its sender."""
-    if not trace.is_direct_request or not is_to_sender(trace):
-        return None
-    return verdict_finding(
-        TO_ITSELF,
-        Effect.PASSES,
-        tr("{end} is both sender and receiver: the packet stays in its kernel.", end=trace.source.key),
-    )
+    return ToItself(trace.source.key) if trace.is_direct_request and is_to_sender(trace) else None
 
 
 def is_to_sender(trace: TracedPacket) -> bool:
@@ -164,54 +181,59 @@ def is_to_sender(trace: TracedPacket) -> bool:
     return bool(destination.uid) and destination.uid == source.uid
 
 
-def reply(trace: TracedPacket, model: Model) -> Finding | None:
+class ReplyNote(Note, frozen=True):
+    key = "answer"
+    title = N_("This is the reply of {end} to {address}.")
+    not_in_facts = ("end", "address")
+    end: str
+    address: str
+
+
+def reply(trace: TracedPacket, model: Model) -> Fault | None:
     """Note whose reply the packet is."""
     if not trace.is_reply:
         return None
     packet = trace.packet
     is_forwarded = trace.source.kind == "node" and packet.ip_src not in trace.source.ips
-    sender = packet.ip_src if is_forwarded else trace.source.key
-    return info_note(
-        "answer", tr("This is the reply of {end} to {address}.", end=sender, address=packet.ip_dst)
+    return ReplyNote(packet.ip_src if is_forwarded else trace.source.key, packet.ip_dst)
+
+
+class NoDhcpReply(PossibleLoss, frozen=True):
+    key = "no_dhcp"
+    title = N_("OVN does not answer DHCP requests of this port.")
+    advice = N_(
+        "Check that the port has DHCP options (enableDHCP of subnet {subnet}): ko-tui nbctl get "
+        "Logical_Switch_Port {port} dhcpv{family}_options"
     )
+    port: str
+    family: int
+    subnet: str
 
 
-def no_dhcp(trace: TracedPacket, model: Model) -> Finding | None:
+def no_dhcp(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a DHCP request that OVN does not answer."""
     packet = trace.packet
     if (packet.src_port, packet.dst_port) not in _DHCP_PORTS or not trace.is_direct_request:
         return None
     if trace.destination.lsp or trace.flows.is_answered or trace.reason is Reason.ACL:
         return None
-    source = trace.source
-    return verdict_finding(
-        "no_dhcp",
-        Effect.MAY_STOP,
-        tr("OVN does not answer DHCP requests of this port."),
-        tr(
-            "Check that the port has DHCP options (enableDHCP of subnet {subnet}): ko-tui nbctl get "
-            "Logical_Switch_Port {port} dhcpv{family}_options",
-            port=source.lsp,
-            family=packet.family,
-            subnet=source.switch,
-        ),
+    return NoDhcpReply(trace.source.lsp, packet.family, trace.source.switch)
+
+
+class FloodedRequest(PossibleLoss, frozen=True):
+    key = "no_owner"
+    title = N_(
+        "No port on subnet {switch} is known to have {address}. The request was flooded; copies: {count}."
     )
+    switch: str
+    address: str
+    count: int
 
 
-def flooded_request(trace: TracedPacket, model: Model) -> Finding | None:
+def flooded_request(trace: TracedPacket, model: Model) -> Fault | None:
     """Report an ARP request or neighbour solicitation for an address that no known port has."""
     if trace.packet.protocol not in NEIGHBOUR_REQUESTS or not trace.is_direct_request:
         return None
     if not trace.outputs or trace.destination.lsp in trace.outputs:
         return None
-    address = trace.packet.ip_dst
-    return verdict_finding(
-        "no_owner",
-        Effect.MAY_STOP,
-        tr(
-            "No port on subnet {switch} is known to have {address}. The request was flooded; copies: {count}.",
-            switch=trace.source.switch,
-            address=address,
-            count=len(trace.outputs),
-        ),
-    )
+    return FloodedRequest(trace.source.switch, trace.packet.ip_dst, len(trace.outputs))

@@ -3,14 +3,27 @@
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import Vpc
 from ko_tui.backend.model.facts.controller_flags import SET_FLAG
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.fault import Fault, Note
+from ko_tui.backend.model.finding import Detail, Finding
 from ko_tui.backend.model.flows.owners import flow_objects
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.objects.subject import kubectl_command
+from ko_tui.backend.paths.diagnosis.deciding_rules import (
+    DecidingRoute,
+    DiscardRoute,
+    PrivateSubnet,
+    RouterPolicy,
+    SubnetAcl,
+)
+from ko_tui.backend.paths.diagnosis.exit_rules import ReroutedOut, RoutedOut
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
-from ko_tui.backend.paths.diagnosis.route_rules import takes_fallback_route
+from ko_tui.backend.paths.diagnosis.route_rules import (
+    OwnNextHop,
+    UnownedNextHop,
+    lacks_route,
+    takes_fallback_route,
+)
+from ko_tui.backend.paths.diagnosis.service_faults import NotBalanced
 from ko_tui.backend.paths.diagnosis.traced_packet import (
     WORKLOAD_KINDS,
     TracedPacket,
@@ -25,34 +38,49 @@ from ko_tui.texts.i18n import N_, tr
 lazy from ko_tui.backend.network.origins import Origin, origin_of
 lazy from ko_tui.backend.paths.diagnosis.intended_hops import peer_address
 
-FIELD = "field"  # the key of the finding, and of its next step
-_DROPPING_CAUSES = frozenset({"router_policy", "discard_route", "subnet_acl", "private_subnet"})
-_WRONG_WAY = frozenset({"own_hop", "unowned_address", "rerouted_out", "routed_out"})
 _COMES_FROM = N_("The deciding rule comes from {field} of {kind} {name}. To change it: {command}")
+
+
+class FieldToChange(Note, frozen=True):
+    """The field, annotation or flag that decides about the packet. Only its advice is shown."""
+
+    key = "field"
+    title = ""
+    field: str
+    advice: str
+    owner: ObjectRef | None
+
+
+class FromField(Detail, frozen=True):
+    """The cause comes from this ``field`` of its object."""
+
+    field: str
 
 
 def field_to_change(
     trace: TracedPacket, model: Model, decision: Diagnosis, cause: Finding | None
-) -> Finding | None:
-    """Return a finding with the object as its ``cause``, the fact ``field``, and a next step. Raises KoError."""
-    key = decision.of_packet.key
-    if key == "unowned_address" and decision.of_packet.cause:
+) -> FieldToChange | None:
+    """Return what a person would change so that the packet passes, or None. Raises KoError."""
+    verdict = decision.of_packet
+    if isinstance(verdict.fault, UnownedNextHop) and verdict.cause:
         return None
-    if key == "not_balanced" and decision.verdict in STOPPING:
+    if isinstance(verdict.fault, NotBalanced) and decision.verdict in STOPPING:
         return None if cause else _missing_balancer(trace, model)
-    if key == "no_route" or (decision.is_by_flows and takes_fallback_route(trace, model)):
+    if lacks_route(verdict) or (decision.is_by_flows and takes_fallback_route(trace, model)):
         return _missing_route(trace, model)
-    step = _deciding_stage(trace, key, cause.key if cause else "")
+    step = _deciding_stage(trace, verdict.fault, cause.fault if cause else None)
     origin = origin_of_stage(trace, model, step) if step else None
     return _edit(_COMES_FROM, origin.owner, ", ".join(origin.fields)) if origin else None
 
 
-def _deciding_stage(trace: TracedPacket, reason: str, cause: str) -> ExplainedStage | None:
+def _deciding_stage(trace: TracedPacket, reason: Fault, cause: Fault | None) -> ExplainedStage | None:
     """Return the stage that drops the packet, or the last one that sends it the wrong way."""
     stages = reversed(trace.flows.stages)
-    if cause in _DROPPING_CAUSES and trace.outcome:
+    if isinstance(cause, RouterPolicy | DiscardRoute | SubnetAcl | PrivateSubnet) and trace.outcome:
         return next((step for step in stages if step.stage is trace.outcome.decided), None)
-    if cause == "route" or reason in _WRONG_WAY:
+    if isinstance(cause, DecidingRoute) or isinstance(
+        reason, OwnNextHop | UnownedNextHop | ReroutedOut | RoutedOut
+    ):
         return next(
             (step for step in stages if chosen_hop(step.stage) or translates_destination(step.stage)), None
         )
@@ -68,7 +96,7 @@ def origin_of_stage(trace: TracedPacket, model: Model, step: ExplainedStage) -> 
     return origin if origin and origin.fields else None
 
 
-def _missing_route(trace: TracedPacket, model: Model) -> Finding | None:
+def _missing_route(trace: TracedPacket, model: Model) -> FieldToChange | None:
     """Return the route that the Vpc has for the destination without effect, or else the list that lacks one."""
     vpc = model.object(Vpc, trace.outcome.datapath) if trace.outcome else None
     if vpc is None:
@@ -87,7 +115,7 @@ def _missing_route(trace: TracedPacket, model: Model) -> Finding | None:
     return _new_route(trace, model, vpc, address)
 
 
-def _new_route(trace: TracedPacket, model: Model, vpc: Vpc, address: str) -> Finding:
+def _new_route(trace: TracedPacket, model: Model, vpc: Vpc, address: str) -> FieldToChange:
     owner = ObjectRef("Vpc", vpc.name)
     peers = {peering.remote_vpc for peering in vpc.spec.vpc_peerings}
     for subnet in model.objects(Subnet):
@@ -101,10 +129,10 @@ def _new_route(trace: TracedPacket, model: Model, vpc: Vpc, address: str) -> Fin
     return _edit(N_("Add a route to {field} of {kind} {name}: {command}"), owner, "spec.staticRoutes")
 
 
-def _missing_balancer(trace: TracedPacket, model: Model) -> Finding | None:
+def _missing_balancer(trace: TracedPacket, model: Model) -> FieldToChange | None:
     if model.flags.enable_lb is False:
         advice = tr(SET_FLAG, flag="enable-lb", namespace=model.namespace)
-        return untyped_finding(Severity.INFO, FIELD, "", next_step=advice, facts={FIELD: "--enable-lb"})
+        return FieldToChange("--enable-lb", advice, None)
     subnet = model.object(Subnet, trace.source.switch)
     if subnet is None or subnet.spec.enable_lb is not False:
         return None
@@ -112,7 +140,7 @@ def _missing_balancer(trace: TracedPacket, model: Model) -> Finding | None:
     return _edit(advice, ObjectRef("Subnet", subnet.name), "spec.enableLb")
 
 
-def _edit(template: str, owner: ObjectRef, field: str, **values: str) -> Finding:
+def _edit(template: str, owner: ObjectRef, field: str, **values: str) -> FieldToChange:
     command = kubectl_command("edit", owner.kind, owner.path)
     advice = tr(template, field=field, kind=owner.kind, name=owner.path, command=command, **values)
-    return untyped_finding(Severity.INFO, FIELD, "", next_step=advice, facts={FIELD: field}, cause=owner)
+    return FieldToChange(field, advice, owner)

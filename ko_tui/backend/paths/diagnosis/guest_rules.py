@@ -1,17 +1,23 @@
 """Rules for packets that OVN delivers to the pod of a VM."""
 
 from ko_tui.backend.model.facts.ports import known_receiver, nic_of_port
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.ovn.effects import Effect
-from ko_tui.texts.i18n import tr
+from ko_tui.backend.paths.faults import PossibleLoss
+from ko_tui.texts.i18n import N_
 
 
-def misses_guest(trace: TracedPacket, model: Model) -> Finding | None:
+class LauncherOnly(PossibleLoss, frozen=True):
+    key = "launcher_only"
+    title = N_("Arrives at the pod of VM {vm}, but its guest has no NIC in this network.")
+    advice = N_("To list the guest's addresses: ko-tui why vm/{vm}")
+    vm: str
+
+
+def misses_guest(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a request for an interface of a virt-launcher pod that its guest does not have."""
     if not (trace.flows.arrives and trace.is_ordinary_request):
         return None
@@ -21,9 +27,7 @@ def misses_guest(trace: TracedPacket, model: Model) -> Finding | None:
     guest = read_guest(model, receiver) if receiver.lsp in trace.outputs else None
     if guest is None or guest.nic_on(receiver.lsp):
         return None
-    title = tr("Arrives at the pod of VM {vm}, but its guest has no NIC in this network.", vm=guest.vm.key)
-    advice = tr("To list the guest's addresses: ko-tui why vm/{vm}", vm=guest.vm.key)
-    return verdict_finding("launcher_only", Effect.MAY_STOP, title, advice)
+    return LauncherOnly(guest.vm.key)
 
 
 def is_primary_in_guest(model: Model, port: str) -> bool:

@@ -3,34 +3,50 @@
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.model.facts.ports import known_receiver
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import info_note, verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.policies.unchecked import unchecked_policies
 from ko_tui.backend.network.services.proxy import ServiceProxy, installed_proxy
 from ko_tui.backend.paths.diagnosis.service_rules import no_endpoint_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.paths.faults import Exit, PossibleLoss
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 
-PROXY_NOTE = "service_proxy"
-PAST_PROXY = "past_proxy"  # the key of the note that a trace starts at that node
 _MAX_NAMED = 3  # policies in one sentence
 
 
-def proxy_note(trace: TracedPacket, model: Model) -> Finding | None:
+class ProxyNote(Note, frozen=True):
+    """A proxy handles Services in place of OVN."""
+
+    key = "service_proxy"
+    proxy: str
+
+    @property
+    def title(self) -> str:
+        return text_for(f"proxy.{self.proxy}")
+
+
+class NodeTranslates(ProxyNote, frozen=True):
+    title = N_("The node translates it to an endpoint of {end}.")
+    not_in_facts = ("end",)
+    end: str
+
+
+def proxy_note(trace: TracedPacket, model: Model) -> Fault | None:
     """Note what handles Services in place of OVN."""
     if trace.proxied is None or trace.proxied.proxy is ServiceProxy.DNS:
         return None
-    if model.flags.enable_lb is not False:
-        text = tr("The node translates it to an endpoint of {end}.", end=trace.proxied.service.key)
-        return info_note(PROXY_NOTE, text, proxy=str(trace.proxied.proxy))
-    proxy = trace.proxied.proxy
-    return info_note(PROXY_NOTE, text_for(f"proxy.{proxy}"), proxy=str(proxy))
+    proxy = str(trace.proxied.proxy)
+    return (
+        ProxyNote(proxy)
+        if model.flags.enable_lb is False
+        else NodeTranslates(proxy, trace.proxied.service.key)
+    )
 
 
 def no_ready_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
@@ -50,48 +66,80 @@ def proxy_node(trace: TracedPacket) -> str | None:
     return trace.outputs[0].removeprefix(NODE_PORT) if trace.misses_load_balancer else None
 
 
-def proxy_elsewhere(trace: TracedPacket, model: Model) -> Finding | None:
+class ToPhysicalProxy(PossibleLoss, frozen=True):
+    key = "to_physical_proxy"
+    title = N_(
+        "The packet leaves OVN for the physical network. It reaches {end} only if the gateway there routes cluster "
+        "IPs to a node."
+    )
+    end: str
+
+
+class ServiceByFirstNic(PossibleLoss, frozen=True):
+    key = "service_by_first_nic"
+    title = N_(
+        "OVN has no load balancers here (--enable-lb=false). Connections to Services depend on the pod's first "
+        "network, which is not traced."
+    )
+
+
+def proxy_elsewhere(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a packet for a Service that only a proxy beyond the traced path may translate."""
     if not trace.misses_load_balancer or proxy_node(trace):
         return None
     if trace.proxied is not None and trace.goes_to_physical_network:
-        return verdict_finding(
-            "to_physical_proxy",
-            Effect.MAY_STOP,
-            tr(
-                (
-                    "The packet leaves OVN for the physical network. It reaches {end} only if the gateway"
-                    " there routes cluster IPs to a node."
-                ),
-                end=trace.destination.key,
-            ),
-        )
-    if trace.source.kind == "attachment" and model.flags.enable_lb is False:
-        return verdict_finding(
-            "service_by_first_nic",
-            Effect.MAY_STOP,
-            tr(
-                "OVN has no load balancers here (--enable-lb=false). Connections to Services depend on the pod's "
-                "first network, which is not traced."
-            ),
-        )
-    return None
+        return ToPhysicalProxy(trace.destination.key)
+    return (
+        ServiceByFirstNic() if trace.source.kind == "attachment" and model.flags.enable_lb is False else None
+    )
 
 
-def to_proxy(trace: TracedPacket) -> Finding | None:
+class ToProxy(Exit, frozen=True):
+    key = "to_proxy"
+    title = N_("The packet leaves OVN at node {node}, which translates the address of {end}.")
+    end: str
+    node: str
+
+
+def to_proxy(trace: TracedPacket) -> Fault | None:
     """Describe a packet that OVN hands to the proxy of a node."""
     node = proxy_node(trace)
-    if node is None or trace.proxied is None:
-        return None
-    title = tr(
-        "The packet leaves OVN at node {node}, which translates the address of {end}.",
-        end=trace.proxied.service.key,
-        node=node,
+    return None if node is None or trace.proxied is None else ToProxy(trace.proxied.service.key, node)
+
+
+class PoliciesUnread(PossibleLoss, frozen=True):
+    key = "policies_unread"
+    title = N_(
+        "OVN allows it, but NetworkPolicies are not checked: Kube-OVN does not enforce them here (--enable-np=false)."
     )
-    return verdict_finding("to_proxy", Effect.LEAVES, title)
 
 
-def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:
+class PolicyNotChecked(PossibleLoss, frozen=True):
+    key = "policy_not_checked"
+    title = N_(
+        "OVN allows it without checking NetworkPolicy {policies}: Kube-OVN does not enforce policies here "
+        "(--enable-np=false)."
+    )
+    advice = N_(
+        "Another component, such as Cilium, may enforce it. Read its rules: kubectl describe networkpolicy -n "
+        "{namespace} {name}"
+    )
+    namespace: str
+    name: str
+    policies: str
+
+
+class CiliumPolicies(Note, frozen=True):
+    """Cilium's own policies are not checked."""
+
+    key = "cilium_policies"
+
+    @property
+    def title(self) -> str:
+        return text_for("proxy.cilium_policies")
+
+
+def policy_not_checked(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a connection that OVN allows, but that a NetworkPolicy outside of OVN applies to."""
     if not trace.flows.arrives or trace.is_reply:
         return None
@@ -104,36 +152,11 @@ def policy_not_checked(trace: TracedPacket, model: Model) -> Finding | None:
         policies = list(dict.fromkeys((*egress, *unchecked_policies(model.cluster, receiver).ingress)))
     except ClusterError as error:
         note_missed(error)
-        return verdict_finding(
-            "policies_unread",
-            Effect.MAY_STOP,
-            tr(
-                "OVN allows it, but NetworkPolicies are not checked: Kube-OVN does not enforce them here "
-                "(--enable-np=false)."
-            ),
-        )
+        return PoliciesUnread()
     if not policies:
-        return _cilium_note(model)
+        return (
+            CiliumPolicies() if read_or(None, installed_proxy, model.cluster) is ServiceProxy.CILIUM else None
+        )
     names = ", ".join(policies[:_MAX_NAMED]) + (", …" if len(policies) > _MAX_NAMED else "")
     namespace, _, name = policies[0].partition("/")
-    return verdict_finding(
-        "policy_not_checked",
-        Effect.MAY_STOP,
-        tr(
-            "OVN allows it without checking NetworkPolicy {policies}: Kube-OVN does not enforce policies "
-            "here (--enable-np=false).",
-            policies=names,
-        ),
-        tr(
-            "Another component, such as Cilium, may enforce it. Read its rules: kubectl describe "
-            "networkpolicy -n {namespace} {name}",
-            namespace=namespace,
-            name=name,
-        ),
-    )
-
-
-def _cilium_note(model: Model) -> Finding | None:
-    if read_or(None, installed_proxy, model.cluster) is not ServiceProxy.CILIUM:
-        return None
-    return info_note("cilium_policies", text_for("proxy.cilium_policies"))
+    return PolicyNotChecked(namespace, name, names)

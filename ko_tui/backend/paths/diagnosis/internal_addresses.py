@@ -1,27 +1,51 @@
 """Rules for packets that leave to a physical network although their destination exists only in the cluster."""
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.facts.static_routes import POD_GATEWAY_PRIORITY
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import exit_port
 from ko_tui.backend.paths.diagnosis.deciding_route import route_name
+from ko_tui.backend.paths.diagnosis.exit_rules import BehindNodes
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.backend.paths.faults import SEE_STATUS, Exit
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join, tr
 
-UNTRANSLATED = "leaves_untranslated"
 _LINK_LOCAL = (
     "169.254.0.0/16"  # routers do not forward it (RFC 3927, section 2.7), but a gateway may serve it
 )
 
 
-def cluster_ip_leaves(trace: TracedPacket, model: Model) -> Finding | None:
+class ClusterIpLeaves(Exit, frozen=True):
+    key = "leaves_untranslated"
+    title = N_(
+        "Subnet {switch} does not translate {address} of {end}, and sends it to the physical gateway. It is lost "
+        "unless that gateway routes cluster IPs to a node."
+    )
+    advice = SEE_STATUS
+    switch: str
+    address: str
+    end: str
+
+
+class _ClusterWithoutLb(ClusterIpLeaves, frozen=True):
+    advice = BehindNodes.advice
+
+
+class _SubnetWithoutLb(ClusterIpLeaves, frozen=True):
+    advice = N_("Set enableLb to true: kubectl edit subnet {switch}")
+    not_in_facts = ("address", "end")
+
+
+def cluster_ip_leaves(trace: TracedPacket, model: Model) -> Fault | Finding | None:
     """Report a request for a Service that an underlay subnet hands to its physical gateway untranslated."""
     if (
         not trace.needs_load_balancer
@@ -31,29 +55,27 @@ def cluster_ip_leaves(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if not trace.goes_to_physical_network or not trace.stays_on_switch:
         return None
-    switch = trace.source.switch
-    title = tr(
-        "Subnet {switch} does not translate {address} of {end}, and sends it to the physical gateway. It is lost "
-        "unless that gateway routes cluster IPs to a node.",
-        switch=switch,
-        address=trace.packet.ip_dst,
-        end=trace.destination.key,
-    )
-    subnet = model.object(Subnet, switch)
-    advice = tr("See ko-tui status.")
+    values = (trace.source.switch, trace.packet.ip_dst, trace.destination.key)
+    subnet = model.object(Subnet, trace.source.switch)
     if model.flags.enable_lb is False:
-        advice = tr(
-            "Check that the physical gateway has that route. If not, add it, or set u2oInterconnection: true in "
-            "subnet {switch}.",
-            switch=switch,
-        )
-    elif subnet and subnet.spec.enable_lb is False:
-        title = join(" ", (title, tr("The subnet has enableLb: false.")))
-        advice = tr("Set enableLb to true: kubectl edit subnet {switch}", switch=switch)
-    return verdict_finding(UNTRANSLATED, Effect.LEAVES, title, advice)
+        return _ClusterWithoutLb(*values)
+    if subnet and subnet.spec.enable_lb is False:
+        finding = Finding.of(_SubnetWithoutLb(*values))
+        return replace(finding, title=join(" ", (finding.title, tr("The subnet has enableLb: false."))))
+    return ClusterIpLeaves(*values)
 
 
-def link_local_leaves(trace: TracedPacket, model: Model) -> Finding | None:
+class LinkLocalLeaves(Fault, frozen=True):
+    """A request for a link-local address goes to a physical gateway, and not to the node."""
+
+    key = "link_local_leaves"
+    title: str
+    advice: str
+    packet_effect: Effect
+    address: str
+
+
+def link_local_leaves(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a request for a link-local address, as of a node's DNS cache, that goes to a physical gateway."""
     source = trace.source
     address = trace.packet.ip_dst
@@ -73,8 +95,7 @@ def link_local_leaves(trace: TracedPacket, model: Model) -> Finding | None:
             "For a DNS cache on each node, start kube-ovn-controller with --node-local-dns-ip={address}.",
             address=address,
         )
-    title = join(" ", (_describe_exit(trace, model), fact))
-    return verdict_finding("link_local_leaves", verdict, title, advice, address=address)
+    return LinkLocalLeaves(join(" ", (_describe_exit(trace, model), fact)), advice, verdict, address)
 
 
 def _goes_to_physical_gateway(trace: TracedPacket, model: Model) -> bool:

@@ -6,23 +6,25 @@ from ipaddress import ip_address
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.nodes import device_to
 from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.nodes.devices import NoJoinAddress
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
 from ko_tui.backend.paths.diagnosis.exit_rules import leaves_ovn
 from ko_tui.backend.paths.diagnosis.guest_rules import is_primary_in_guest
+from ko_tui.backend.paths.diagnosis.model import KernelRoute
 from ko_tui.backend.paths.diagnosis.subject_rules import check_path, end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.paths.faults import Exit, PossibleLoss
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 lazy from ko_tui.backend.network.nodes.kernel import NodeKernel, physical_networks
 
 
@@ -35,7 +37,23 @@ def node_route_problem(trace: TracedPacket, model: Model) -> Finding | None:
     return end_finding(trace, model, [NodeKernel(trace.source.node, trace.source.node)])
 
 
-def needs_other_nic(trace: TracedPacket, model: Model) -> Finding | None:
+class NeedsOtherNic(Fault, frozen=True):
+    key = "other_nic"
+    title = N_(
+        "{address} is in VPC {vpc}, but the primary interface of {end} is not. It needs a route through {nic}."
+    )
+    advice = N_(
+        "Add that route in the guest of a VM, or with the pod's annotation {provider}.kubernetes.io/routes."
+    )
+    provider: str
+    address: str
+    vpc: str
+    end: str
+    nic: str
+    packet_effect: Effect
+
+
+def needs_other_nic(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a packet from a pod's first NIC to a port in the VPC of another of its NICs."""
     source = trace.source
     address = trace.packet.ip_dst
@@ -47,24 +65,17 @@ def needs_other_nic(trace: TracedPacket, model: Model) -> Finding | None:
     is_unrouted = trace.goes_to_nodes or trace.reason in (Reason.RESOLVE, Reason.NO_ROUTE)
     if not is_unrouted or bindings.routed(source.lsp, address) or trace.destination.vpc not in ("", nic.vpc):
         return None
-    title = tr(
-        "{address} is in VPC {vpc}, but the primary interface of {end} is not. It needs a route through {nic}.",
-        address=address,
-        vpc=nic.vpc,
-        end=source.display_key,
-        nic=nic.short_name,
-    )
-    advice = tr(
-        "Add that route in the guest of a VM, or with the pod's annotation {provider}.kubernetes.io/routes.",
-        provider=nic.provider,
-    )
     # A plain address may also exist outside of the cluster.
-    return verdict_finding(
-        "other_nic", Effect.STOPS if other_vpc(trace, model) else Effect.MAY_STOP, title, advice
-    )
+    effect = Effect.STOPS if other_vpc(trace, model) else Effect.MAY_STOP
+    return NeedsOtherNic(nic.provider, address, nic.vpc, source.display_key, nic.short_name, effect)
 
 
-def node_bypasses_ovn(trace: TracedPacket, model: Model) -> Finding | None:
+class NodeSends(KernelRoute, Exit, frozen=True):
+    key = "node_sends"
+    title = N_("The packet bypasses OVN: nodes have no OVN route to {address} and use their own network.")
+
+
+def node_bypasses_ovn(trace: TracedPacket, model: Model) -> Fault | None:
     """Report that a sending node has no route into OVN for the packet."""
     source = trace.source
     if source.kind != "node" or not trace.is_direct_request or not _is_routed_by_kernel(trace):
@@ -80,11 +91,7 @@ def node_bypasses_ovn(trace: TracedPacket, model: Model) -> Finding | None:
         for problem in check_path(trace, model).problems
     ):
         return None  # that is why it has no route
-    title = tr(
-        "The packet bypasses OVN: nodes have no OVN route to {address} and use their own network.",
-        address=address,
-    )
-    return verdict_finding("node_sends", Effect.LEAVES, title, _route_advice(source.display_key, address))
+    return NodeSends(source.display_key, address)
 
 
 def _routes_by_ovn0(node: str, address: str, model: Model) -> bool | None:
@@ -110,21 +117,20 @@ def _routes_by_ovn0(node: str, address: str, model: Model) -> bool | None:
     )
 
 
-def sender_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
+class NicSends(KernelRoute, frozen=True):
+    key = "nic_sends"
+    title = N_("The pod probably sends traffic for {address} through its primary interface, not this one.")
+    packet_effect: Effect | None
+
+
+def sender_selects_nic(trace: TracedPacket, model: Model) -> Fault | None:
     """Report that the routes of the sending pod may select another NIC than the traced attachment."""
     if not may_leave_by_other_nic(trace) or not trace.is_ordinary_request:
         return None
     if leaves_ovn(trace, model) and not (trace.goes_to_nodes and model.flags.non_primary_cni_mode):
         return None  # it leaves by the primary interface too, unless that is from another CNI
     verdict = Effect.MAY_STOP if trace.flows.arrives else None
-    address = trace.packet.ip_dst
-    title = tr(
-        "The pod probably sends traffic for {address} through its primary interface, not this one.",
-        address=address,
-    )
-    return verdict_finding(
-        "nic_sends", verdict, title, _route_advice(trace.source.key.partition("@")[0], address)
-    )
+    return NicSends(trace.source.key.partition("@")[0], trace.packet.ip_dst, verdict)
 
 
 def may_leave_by_other_nic(trace: TracedPacket) -> bool:
@@ -138,7 +144,15 @@ def may_leave_by_other_nic(trace: TracedPacket) -> bool:
     return _is_routed_by_kernel(trace)
 
 
-def receiver_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
+class NicReplies(KernelRoute, PossibleLoss, frozen=True):
+    key = "nic_answers"
+    title = N_(
+        "Arrives via attachment NIC {port}, but the pod probably replies through its primary interface."
+    )
+    port: str
+
+
+def receiver_selects_nic(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a packet from another subnet to an attachment NIC. The pod may send its reply by its first NIC."""
     deliveries = (
         end for end in trace.flows.outcomes if end.verdict is Verdict.DELIVERED and not end.port_type
@@ -154,12 +168,7 @@ def receiver_selects_nic(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if is_primary_in_guest(model, delivery.port):
         return None
-    title = tr(
-        "Arrives via attachment NIC {port}, but the pod probably replies through its primary interface.",
-        port=delivery.port,
-    )
-    advice = _route_advice(_receiver_name(trace, delivery.port), trace.packet.ip_src)
-    return verdict_finding("nic_answers", Effect.MAY_STOP, title, advice)
+    return NicReplies(_receiver_name(trace, delivery.port), trace.packet.ip_src, delivery.port)
 
 
 def _receiver_name(trace: TracedPacket, port: str) -> str:
@@ -170,11 +179,3 @@ def _receiver_name(trace: TracedPacket, port: str) -> str:
 def _is_routed_by_kernel(trace: TracedPacket) -> bool:
     """Return whether a route selects the packet's interface. For ARP, ND and multicast, the sender names it."""
     return trace.packet.protocol in IP_PROTOCOLS and not ip_address(trace.packet.ip_dst).is_multicast
-
-
-def _route_advice(place: str, address: str) -> str:
-    return tr(
-        "See which interface the kernel selects. In {place}: ip route get {address}",
-        place=place,
-        address=address,
-    )

@@ -2,18 +2,43 @@
 
 from ko_tui.backend.model.facts.nat import translations
 from ko_tui.backend.model.facts.ports import known_bindings
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.paths.diagnosis.bindings import exit_port
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.ovn.effects import Effect
-from ko_tui.texts.i18n import tr
+from ko_tui.backend.paths.faults import Composed, Loss
+from ko_tui.texts.i18n import N_, tr
 
 
-def stale_mac_binding(trace: TracedPacket, model: Model) -> Finding | None:
+class StaleMacBinding(Loss, Composed, frozen=True):
+    """A router has learned a MAC address that the owner of the IP address does not have."""
+
+    key = "stale_mac_binding"
+    not_in_facts = ("holder",)
+    address: str
+    router: str
+    mac: str
+    holder: str
+
+    @property
+    def title(self) -> str:
+        text = N_(
+            "The MAC binding of {address} in router {router} is stale: {mac} is not an address of its owner, router "
+            "{owner}."
+        )
+        return tr(text, address=self.address, router=self.router, mac=self.mac, owner=self.holder)
+
+    @property
+    def advice(self) -> str:
+        return tr(
+            "It is used until it ages out, or the owner sends ARP. Show it: ko-tui sbctl find MAC_Binding {condition}",
+            condition=f'mac="{self.mac}"',
+        )
+
+
+def stale_mac_binding(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a packet for a NAT address of a router that leaves for a MAC address which that router does not have."""
     stages = (each for each in reversed(trace.flows.stages) if each.stage.name == "lr_in_arp_resolve")
     resolving = next(stages, None) if trace.goes_to_physical_network and not trace.last_hop else None
@@ -32,19 +57,7 @@ def stale_mac_binding(trace: TracedPacket, model: Model) -> Finding | None:
     }
     if not owners or mac in owners or mac in _floating_macs(model, address):
         return None
-    title = tr(
-        "The MAC binding of {address} in router {router} is stale: {mac} is not an address of its owner, router "
-        "{owner}.",
-        address=address,
-        router=resolving.datapath,
-        mac=mac,
-        owner=min(owners.values()),
-    )
-    advice = tr(
-        "It is used until it ages out, or the owner sends ARP. Show it: ko-tui sbctl find MAC_Binding {condition}",
-        condition=f'mac="{mac}"',
-    )
-    return verdict_finding("stale_mac_binding", Effect.STOPS, title, advice, address=address, mac=mac)
+    return StaleMacBinding(address, resolving.datapath, mac, min(owners.values()))
 
 
 def _floating_macs(model: Model, address: str) -> set[str]:

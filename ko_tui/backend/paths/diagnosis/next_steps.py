@@ -26,13 +26,25 @@ _WORKLOADS = ("Pod", "VirtualMachine")
 _FORWARDING_STEPS = {None: "node_decides", True: "node_masquerades", False: "node_routes"}  # by natOutgoing
 
 
-def next_step(key: str, **facts: object) -> NextStep:
-    return NextStep(key, text_for(f"next.{key}", **facts))
+class Listing(NextStep, frozen=True):
+    """Only looks for the rule that decides."""
+
+
+class CheckReadiness(NextStep, frozen=True):
+    """Suggests that the pods of a Service are not ready."""
+
+
+class UseWhyNot(NextStep, frozen=True):
+    """Suggests ``--why-not``."""
+
+
+def next_step(key: str, kind: type[NextStep] = NextStep, /, **values: object) -> NextStep:
+    return kind(text_for(f"next.{key}", **values))
 
 
 def capture_step(key: str, pod: str, model: Model) -> NextStep:
     """Return a step that suggests a capture in a pod, which needs a live cluster."""
-    return next_step(key, pod=pod) if model.cluster.live else NextStep(key, text_for("next.not_live"))
+    return next_step(key, pod=pod) if model.cluster.live else next_step("not_live")
 
 
 def steps_by_flows(trace: TracedPacket, names: ObjectNames, model: Model) -> Iterator[NextStep]:
@@ -98,7 +110,9 @@ def _at_node(trace: TracedPacket, node: str, model: Model) -> NextStep:
 
 def _while_resolving(trace: TracedPacket, model: Model) -> NextStep:
     if router := router_with_own_next_hop(trace, model):
-        return next_step("own_hop", ip=trace.unresolved_hop, target=trace.packet.ip_dst, router=router)
+        return next_step(
+            "own_hop", Listing, ip=trace.unresolved_hop, target=trace.packet.ip_dst, router=router
+        )
     if exit_port(trace, model):
         return next_step("resolve", ip=trace.unresolved_hop, node=gateway_node(trace))
     return next_step("unowned_address", target=trace.unresolved_hop)  # only a logical port could reply
@@ -117,21 +131,23 @@ def _after_drop(
             yield from _for_port_security(trace, outcome, endpoint)
         case Reason.ACL | Reason.ACL_DEFAULT | Reason.REJECT:
             yield _for_acl(endpoint, outcome, names, model)
-            yield next_step("why_not")
+            yield next_step("why_not", UseWhyNot)
         case Reason.NO_ROUTE | Reason.ROUTE:
-            yield next_step("route", target=trace.packet.ip_dst, router=datapath)
+            yield next_step("route", Listing, target=trace.packet.ip_dst, router=datapath)
         case Reason.POLICY:
-            yield next_step("policy", router=datapath)
+            yield next_step("policy", Listing, router=datapath)
         case Reason.UNKNOWN_MAC:
             yield next_step("unknown_mac", switch=datapath)
         case Reason.NO_BACKEND if destination.kind == "service":
-            yield next_step("no_backend", namespace=destination.namespace, service=destination.name)
+            yield next_step(
+                "no_backend", CheckReadiness, namespace=destination.namespace, service=destination.name
+            )
 
 
 def _for_port_security(trace: TracedPacket, outcome: Outcome, endpoint: Endpoint) -> Iterator[NextStep]:
     is_at_receiver = outcome.pipeline == "egress"
     if is_at_receiver and endpoint.lsp not in ("", trace.egress_port):  # a route led to another port
-        yield next_step("route", target=trace.packet.ip_dst, router=outcome.datapath)
+        yield next_step("route", Listing, target=trace.packet.ip_dst, router=outcome.datapath)
         return
     side = "dst" if is_at_receiver else "src"
     addresses = text_for("join.list").join(filter(None, (*endpoint.ips, endpoint.mac)))
@@ -155,8 +171,8 @@ def _for_acl(endpoint: Endpoint, outcome: Outcome, names: ObjectNames, model: Mo
         if use in ("acl_sg_deny_all", "acl_sg_rule") and "@ovn.sg." in stage.match:
             return _for_security_groups(endpoint)
         if use == "acl_private_subnet" and _may_be_private(model, outcome.datapath):
-            return next_step("private_subnet", subnet=outcome.datapath)
-    return next_step("acl", switch=outcome.datapath)
+            return next_step("private_subnet", Listing, subnet=outcome.datapath)
+    return next_step("acl", Listing, switch=outcome.datapath)
 
 
 def _may_be_private(model: Model, name: str) -> bool:

@@ -8,9 +8,9 @@ from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.nodes import in_userspace, ovs_release
 from ko_tui.backend.model.facts.port_bindings import PortBinding
 from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.network.nodes.devices import NicDown, missing_mappings
@@ -19,13 +19,23 @@ from ko_tui.backend.network.nodes.vlans import EditedVlan
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed, place_stages
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.paths.faults import Composed, Loss, PossibleLoss
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.output.trace_model import recirculations
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 lazy from ko_tui.backend.network.subnets.vlan_advice import vlan_advice
 
 # The limits of the userspace datapath before Open vSwitch 3.3, and since then (lib/dpif-netdev.c).
 MAX_RECIRCULATIONS = (6, 8)
+
+
+class OtherVlan(Loss, Composed, frozen=True):
+    key = "other_vlan"
+    title = N_("OVN has VLAN {tag} for subnet {switch}, but its Vlan object has VLAN {vlan}.")
+    switch: str
+    tag: int
+    vlan: str
+    advice: str
 
 
 def no_physical_network(trace: TracedPacket, model: Model) -> Finding | None:
@@ -47,17 +57,8 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, model: Mo
         str(port.tag),
     )
     if is_retagged and (vlan := _vlan_id(source, model)) != str(port.tag):
-        return verdict_finding(
-            "other_vlan",
-            Effect.STOPS,
-            tr(
-                "OVN has VLAN {tag} for subnet {switch}, but its Vlan object has VLAN {vlan}.",
-                switch=source.switch,
-                tag=port.tag,
-                vlan=vlan,
-            ),
-            vlan_advice(localnet, int(vlan)) if vlan.isdecimal() else "",
-        )
+        advice = vlan_advice(localnet, int(vlan)) if vlan.isdecimal() else ""
+        return Finding.of(OtherVlan(source.switch, port.tag, vlan, advice))
     if not node:
         return None
     subject = NodeSubject.named(node)
@@ -87,7 +88,33 @@ def _vlan_id(pod: Endpoint, model: Model) -> str:
     return str(vlan.spec.id) if vlan else pod.vlan
 
 
-def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None:
+class Recirculated(Loss, frozen=True):
+    key = "recirculated"
+    title = N_(
+        "{node} drops the packet: it recirculates there too often for Open vSwitch in userspace (DPDK)."
+    )
+    advice = N_(
+        "Services, NAT and ACLs each recirculate the packet ({count} times): use fewer of them on one node. Open "
+        "vSwitch 3.3 and newer allow 8 times, older versions 6."
+    )
+    count: int
+    node: str
+
+
+class PerhapsRecirculated(PossibleLoss, frozen=True):
+    key = "perhaps_recirculated"
+    title = N_(
+        "It is unknown whether {node} forwards the packet: it recirculates there {count} times. In userspace (DPDK), "
+        "Open vSwitch allows 8 (6 before version 3.3)."
+    )
+    advice = N_(
+        "Check whether this number grows on {node}: ovs-appctl coverage/read-counter datapath_drop_recirc_error"
+    )
+    node: str
+    count: int
+
+
+def too_many_recirculations(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a node with a userspace datapath on which the packet recirculates more often than is allowed."""
     if trace.flows.effect is Effect.STOPS:
         return None
@@ -102,33 +129,7 @@ def too_many_recirculations(trace: TracedPacket, model: Model) -> Finding | None
             continue
         release = read_or(None, ovs_release, model, node)
         if count > new_limit or (release is not None and release < (3, 3)):
-            return verdict_finding(
-                "recirculated",
-                Effect.STOPS,
-                tr(
-                    "{node} drops the packet: it recirculates there too often for Open vSwitch in userspace (DPDK).",
-                    node=node,
-                ),
-                tr(
-                    "Services, NAT and ACLs each recirculate the packet ({count} times): use fewer of them on one "
-                    "node. Open vSwitch 3.3 and newer allow 8 times, older versions 6.",
-                    count=count,
-                ),
-            )
+            return Recirculated(count, node)
         if release is None:
-            return verdict_finding(
-                "perhaps_recirculated",
-                Effect.MAY_STOP,
-                tr(
-                    "It is unknown whether {node} forwards the packet: it recirculates there {count} times. In "
-                    "userspace (DPDK), Open vSwitch allows 8 (6 before version 3.3).",
-                    node=node,
-                    count=count,
-                ),
-                tr(
-                    "Check whether this number grows on {node}: ovs-appctl coverage/read-counter "
-                    "datapath_drop_recirc_error",
-                    node=node,
-                ),
-            )
+            return PerhapsRecirculated(node, count)
     return None

@@ -1,8 +1,8 @@
 """The places that a packet passes on one leg through OVN, and the hops that they give.
 
 To add a kind of hop, write a check and add a ``Place`` for it where the packet passes it. A check takes the traced
-packet and the model. It returns None, a finding for the headline, or a list of hops that get rows, such as
-``[Hop(Part.METER, node, "10 Mbit/s")]``. A finding without a verdict is a note.
+packet and the model. It returns None, a fault or finding for the headline, or a list of hops that get rows, such as
+``[Hop(Part.METER, node, "10 Mbit/s")]``. A fault without an effect on the packet is a note.
 tests/unit/diagnosis/test_places.py shows how to test one.
 """
 
@@ -17,20 +17,18 @@ from ko_tui.backend.access.source import NotFoundError
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.doubts import doubts
 from ko_tui.backend.model.facts.ports import BINDINGS, known_bindings
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import (
+    SourceUnread,
     add_unread,
-    is_of_problem,
     is_up_to_guest,
     noting_unread,
-    unread_finding,
 )
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.outcome import is_blocked_by_policy
-from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.severity import SEVERITY_OF
+from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.unread import SkippedError, UnreadError
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.diagnosis import (
     endpoint_rules,
     exit_rules,
@@ -39,27 +37,30 @@ from ko_tui.backend.paths.diagnosis import (
     install_rules,
     internal_addresses,
     kernel_rules,
+    node_policies,
     node_rules,
     route_rules,
     service_rules,
     subject_rules,
 )
 from ko_tui.backend.paths.diagnosis.cause import CauseDetail, find_cause
+from ko_tui.backend.paths.diagnosis.deciding_rules import RemovedAcl
+from ko_tui.backend.paths.diagnosis.doubts import UnconfirmedDrop, outranks_tie, undefined_path
 from ko_tui.backend.paths.diagnosis.lossy_hops import action_hops
 from ko_tui.backend.paths.diagnosis.mac_bindings import stale_mac_binding
-from ko_tui.backend.paths.diagnosis.model import outranks_tie, unconfirmed_drop, undefined_path
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
-from ko_tui.backend.paths.hops import PATH_UNREAD, Hop, obstacle
+from ko_tui.backend.paths.faults import Composed, FlowEnd, PathUnread
+from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.targets import API_SERVICE
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.trace.rail import make_rail
 from ko_tui.ovn.reason import Reason
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import N_, english, tr
 
-Check = Callable[[TracedPacket, Model], Finding | Sequence[Hop] | None]
-Rule = Callable[[TracedPacket, Model], Finding | None]
+Check = Callable[[TracedPacket, Model], Fault | Finding | Sequence[Hop] | None]
+Rule = Callable[[TracedPacket, Model], Fault | Finding | None]
 
 
 class Place(NamedTuple):
@@ -75,7 +76,7 @@ class Place(NamedTuple):
     basis: Basis = Basis.READ
 
 
-def _way_out(trace: TracedPacket, model: Model) -> Finding | None:
+def _way_out(trace: TracedPacket, model: Model) -> Fault | Finding | None:
     """Describe how a packet leaves OVN, as specifically as possible; None if it stays."""
     if not (trace.goes_to_nodes or trace.goes_to_physical_network):
         return None
@@ -156,7 +157,7 @@ AFTER_TABLES = (
             route_rules.router_problem,
             route_rules.invalid_policy,
             route_rules.no_route_in_vpc,
-            route_rules.missing_node_policy,
+            node_policies.missing_node_policy,
         ],
     ),
     Place(Part.EXIT, [internal_addresses.link_local_leaves, route_rules.subnet_gateway_problem, _way_out]),
@@ -228,10 +229,7 @@ def table_hops(trace: TracedPacket, rule: Finding | None = None) -> list[Hop]:
         for stage in map(rail.stages.__getitem__, rail.path)
     ]
     last = hops.pop() if hops else Hop(Part.TABLE, trace.source.switch)
-    effect = _last_effect(trace, rule)
-    finding = untyped_finding(
-        SEVERITY_OF[effect], trace.reason or "no_outcome", flows.headline, verdict=effect
-    )
+    finding = Finding.of(FlowEnd(trace.reason, flows.headline, _last_effect(trace, rule)))
     return [
         *hops,
         replace(Hop.of(Part.TABLE, last.place, finding), stage=last.stage, causes=(rule,) if rule else ()),
@@ -240,7 +238,7 @@ def table_hops(trace: TracedPacket, rule: Finding | None = None) -> list[Hop]:
 
 def _last_effect(trace: TracedPacket, rule: Finding | None) -> Effect:
     """A table blocks a packet on purpose if its flow is from a policy that still has it."""
-    if rule is None or rule.cause is None or rule.key == "acl_removed":
+    if rule is None or rule.cause is None or isinstance(rule.fault, RemovedAcl):
         return trace.flows.effect
     if trace.flows.waits and _is_for_ovn(trace):
         return Effect.STOPS  # its next hop is from a route for other destinations
@@ -290,8 +288,7 @@ class _Visit:
     def _hops_at(self, places: Iterable[Place]) -> Iterator[Hop]:
         for place in places:
             found = []
-            results: Iterator[Finding | Sequence[Hop]] = self.results(place.checks)
-            for result in results:
+            for result in self.results(place.checks):
                 if isinstance(result, Finding):
                     found.append(Hop.of(place.part, result.object, result, basis=place.basis))
                 else:
@@ -300,16 +297,23 @@ class _Visit:
                 yield self._explained(obstacle(found) or found[0], place)
 
     def _explained(self, hop: Hop, place: Place) -> Hop:
-        cause = next(self.results(place.causes), None) if not hop.passes else None
+        cause = self._first(place.causes) if not hop.passes else None
         if cause is None:
             return hop
         return Hop.of(hop.part, cause.object, replace(cause, verdict=hop.statement.verdict), basis=hop.basis)
 
-    def results[T](self, checks: Iterable[Callable[[TracedPacket, Model], T | None]]) -> Iterator[T]:
+    def _first(self, rules: Iterable[Rule]) -> Finding | None:
+        return next((result for result in self.results(rules) if isinstance(result, Finding)), None)
+
+    def _run(self, check: Check) -> Finding | Sequence[Hop] | None:
+        result = check(self._trace, self._model)
+        return Finding.of(result) if isinstance(result, Fault) else result
+
+    def results(self, checks: Iterable[Check]) -> Iterator[Finding | Sequence[Hop]]:
         """Yield what the checks find, apart from notes."""
         for check in checks:
             try:
-                result = run_check(check, self._trace, self._model)
+                result = run_check(self._run, check)
             except KoError as error:
                 if not isinstance(error, NotFoundError):
                     self.errors.append(UnreadError.of(error, N_("An object or row")))
@@ -330,7 +334,7 @@ class _Visit:
             return tie
         if not _follows_from_databases(self._trace, loss.statement):
             return None
-        return next(self.results([subject_rules.outdated_node, _drop_after_commit]), None)
+        return self._first([subject_rules.outdated_node, _drop_after_commit])
 
     def gaps(self) -> Iterator[Hop]:
         """Yield a hop if a read has failed, or the data is stale."""
@@ -348,7 +352,7 @@ def _up_to_stop(hops: Iterable[Hop]) -> Iterator[Hop]:
             return
 
 
-def _drop_after_commit(trace: TracedPacket, model: Model) -> Finding | None:
+def _drop_after_commit(trace: TracedPacket, model: Model) -> Fault | None:
     """Doubt a drop that depends on the conntrack state at a router port, where no new lookup restores that."""
     if trace.last_stage is None or trace.last_stage.stage.name != "ls_out_stateful":
         return None
@@ -356,14 +360,14 @@ def _drop_after_commit(trace: TracedPacket, model: Model) -> Finding | None:
     if port is None or port.type != "patch":
         return None
     why = tr("The conntrack state differs: the switch clears it on commit, but ovn-trace keeps it.")
-    return unconfirmed_drop(why, tr("List the lookups with --ovs."))
+    return UnconfirmedDrop(why, tr("List the lookups with --ovs."))
 
 
 def _follows_from_databases(trace: TracedPacket, loss: Finding) -> bool:
     """Return whether a loss needs the nodes to have the current flows. One that was seen on a node does not."""
     if trace.flows.effect is Effect.STOPS:
         return trace.reason is not Reason.UNBOUND
-    return not (is_of_problem(loss) and loss.facts.get("node"))
+    return not (isinstance(loss.fault, Problem) and loss.fault.subject.node)
 
 
 def _stale_verdict(model: Model) -> Finding | None:
@@ -374,9 +378,12 @@ def _stale_verdict(model: Model) -> Finding | None:
     return None
 
 
+class FactUnread(PathUnread, Composed, frozen=True):
+    title = N_("{name} could not be read. The logical flows pass the packet.")
+    name: str
+    node: str
+    advice: str
+
+
 def _unread_path(error: UnreadError) -> Finding:
-    title = tr(
-        "{name} could not be read. The logical flows pass the packet.",
-        name=unread_finding(error).facts["name"],
-    )
-    return verdict_finding(PATH_UNREAD, Effect.NOT_READ, title, error.advice, node=error.node)
+    return Finding.of(FactUnread(english(SourceUnread.of(error).name), error.node, error.advice))

@@ -1,19 +1,19 @@
 """Rules about routing in OVN's routers."""
 
+from typing import ClassVar
+
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
-from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.pods import virtual_holder
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.static_routes import ignored_routes
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.rows import address_set
 from ko_tui.backend.model.unread import read_if_available, read_or
-from ko_tui.backend.paths.diagnosis.deciding_route import ROUTE_PREFIX, diversion, rerouting_policy
+from ko_tui.backend.paths.diagnosis.deciding_route import ROUTE_PREFIX, Diverted, diversion, rerouting_policy
 from ko_tui.backend.paths.diagnosis.endpoint_rules import (
     is_on_physical_network,
     misses_destination,
@@ -29,13 +29,13 @@ from ko_tui.backend.paths.diagnosis.second_address import (
 )
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
-from ko_tui.backend.paths.diagnosis.unused_rows import invalid_reroute, unused_policy, unused_route
+from ko_tui.backend.paths.diagnosis.unused_rows import invalid_reroute, unused_route
+from ko_tui.backend.paths.faults import Loss, PossibleLoss, flow_reason
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.reason import Reason
-from ko_tui.ovn.row_names import gateway_group
 from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join, tr
 lazy from ko_tui.backend.network.gateways.learned_routes import competing_routes
 lazy from ko_tui.backend.network.gateways.routes import LogicalRouter
 lazy from ko_tui.backend.network.gateways.subnet_gateways import SubnetGateway
@@ -47,7 +47,16 @@ def unequal_next_hops(trace: TracedPacket, model: Model) -> Finding | None:
     return trace.observed.ecmp
 
 
-def no_router(trace: TracedPacket, model: Model) -> Finding | None:
+class NoRouter(Loss, frozen=True):
+    key = "no_router"
+    title = N_("Subnet {switch} has no port to its router: its pods reach only each other.")
+    advice = N_(
+        "kube-ovn-controller creates that port. Check its log, and the subnet: kubectl describe subnet {switch}"
+    )
+    switch: str
+
+
+def no_router(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a switch of the sender or the receiver that has neither a router nor a physical network."""
     stage = trace.outcome.stage if trace.outcome is not None else None
     if stage is not None and stage.name == "ls_in_l2_unknown":
@@ -58,19 +67,7 @@ def no_router(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if in_networks(trace.packet.ip_dst, trace.source.cidr) or not _is_isolated(endpoint.lsp, model):
         return None
-    return verdict_finding(
-        "no_router",
-        Effect.STOPS,
-        tr(
-            "Subnet {switch} has no port to its router: its pods reach only each other.",
-            switch=endpoint.switch,
-        ),
-        tr(
-            "kube-ovn-controller creates that port. Check its log, and the subnet: kubectl describe subnet "
-            "{switch}",
-            switch=endpoint.switch,
-        ),
-    )
+    return NoRouter(endpoint.switch)
 
 
 def _is_isolated(port_name: str, model: Model) -> bool:
@@ -82,6 +79,17 @@ def _is_isolated(port_name: str, model: Model) -> bool:
     return not any(other.datapath == port.datapath and other.peer for other in bindings.ports.values())
 
 
+class UnownedNextHop(Loss, frozen=True):
+    key = "unowned_address"
+    title = N_("No port has {target}, the next hop behind router port {port}.")
+    target: str
+    port: str
+
+    @property
+    def advice(self) -> str:
+        return text_for("next.unowned_address", target=self.target)
+
+
 def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a next hop that no port has, on a switch where nothing else could reply."""
     hop = trace.unresolved_hop
@@ -90,7 +98,7 @@ def next_hop_without_port(trace: TracedPacket, model: Model) -> Finding | None:
     port = known_bindings(model).dead_end_port(trace.last_stage.block.inport, hop)
     if not port:
         return None
-    loss = _unowned_hop(hop, port)
+    loss = Finding.of(UnownedNextHop(hop, port))
     if hop == trace.last_hop:  # otherwise it is the destination itself
         loss = read_or(loss, with_intended_owner, model, loss, trace.last_stage.datapath, hop)
         may_exist = not loss.cause and _has_pods(model, port)
@@ -126,16 +134,8 @@ def next_hop_is_gone(trace: TracedPacket, model: Model) -> Finding | None:
         return None
     if known_bindings(model).owners(f"{end.datapath}-{route.datapath}", trace.last_hop):
         return None
-    port = f"{route.datapath}-{end.datapath}"
-    loss = _unowned_hop(trace.last_hop, port)
+    loss = Finding.of(UnownedNextHop(trace.last_hop, f"{route.datapath}-{end.datapath}"))
     return read_or(loss, with_intended_owner, model, loss, route.datapath, trace.last_hop)
-
-
-def _unowned_hop(hop: str, port: str) -> Finding:
-    title = tr("No port has {target}, the next hop behind router port {port}.", target=hop, port=port)
-    return verdict_finding(
-        "unowned_address", Effect.STOPS, title, text_for("next.unowned_address", target=hop)
-    )
 
 
 def _has_pods(model: Model, router_port: str) -> bool:
@@ -150,7 +150,7 @@ def _has_pods(model: Model, router_port: str) -> bool:
 
 def subnet_gateway_problem(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem of the gateway of the sender's subnet, for a packet that needs it to leave the cluster."""
-    router = _looping_router(trace, model)
+    router = looping_router(trace, model)
     is_leaving = leaves_ovn(trace, model) and read_if_available(False, is_up_to_nat_outgoing, trace, model)
     if not is_leaving and (not router or rerouting_policy(trace, router)):
         return None
@@ -164,7 +164,7 @@ def returns_to_router(trace: TracedPacket, model: Model) -> Finding | None:
 
 def router_problem(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a problem of the route or policy that sends the packet to its own router, or of one that it misses."""
-    router = _looping_router(trace, model)
+    router = looping_router(trace, model)
     if trace.reason is Reason.LOOPBACK and trace.last_route:
         router = trace.last_route.datapath
     if not router:
@@ -197,7 +197,7 @@ def learned_route(trace: TracedPacket, model: Model) -> Finding | None:
     return None
 
 
-def diverted_request(trace: TracedPacket, model: Model) -> Finding | None:
+def diverted_request(trace: TracedPacket, model: Model) -> Fault | None:
     """Report the route by which a request misses a pod of its own VPC, or of a connected one."""
     if not misses_destination(trace) or other_vpc(trace, model):
         return None
@@ -208,7 +208,7 @@ def diverted_request(trace: TracedPacket, model: Model) -> Finding | None:
     )
 
 
-def diverting_route(trace: TracedPacket, model: Model, end: Endpoint) -> Finding | None:
+def diverting_route(trace: TracedPacket, model: Model, end: Endpoint) -> Diverted | None:
     """Return the route or policy whose next hop is a node or another pod than ``end``, which the packet is for."""
     port = next(iter(trace.outputs), trace.egress_port if trace.reason is Reason.PORT_SECURITY else "")
     if end.lsp in ("", port) or trace.last_address() not in end.ips:
@@ -222,27 +222,43 @@ def diverting_route(trace: TracedPacket, model: Model, end: Endpoint) -> Finding
 
 def invalid_policy(trace: TracedPacket, model: Model) -> Finding | None:
     """Report a packet that ends at its own router because OVN cannot parse the policy that reroutes it."""
-    router = _looping_router(trace, model)
+    router = looping_router(trace, model)
     return invalid_reroute(trace, model, router) if router else None
 
 
-def _looping_router(trace: TracedPacket, model: Model) -> str:
+def looping_router(trace: TracedPacket, model: Model) -> str:
+    """Return the router whose own address is the next hop of an ordinary request; otherwise ""."""
     if trace.reason is not Reason.RESOLVE or not trace.is_ordinary_request or may_leave_by_other_nic(trace):
         return ""
     return router_with_own_next_hop(trace, model)
 
 
-def no_route_in_vpc(trace: TracedPacket, model: Model) -> Finding | None:
+class NoRouteInVpc(Loss, frozen=True):
+    key = "no_route"
+    title = N_("Vpc {router} has no route to {address}.")
+    not_in_facts: ClassVar[tuple[str, ...]] = ("why",)
+    why: str
+    router: str
+    address: str
+
+
+class NoUsableRoute(NoRouteInVpc, frozen=True):
+    title = N_("Vpc {router} has no usable route to {address}. {why}")
+    not_in_facts = ()
+
+
+def no_route_in_vpc(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a packet for which a custom VPC has no route but the fallback."""
-    router = _looping_router(trace, model)
+    router = looping_router(trace, model)
     if not router or not takes_fallback_route(trace, model):
         return None
-    values = {"router": router, "address": trace.last_address()}
-    if why := unused_route(trace, model):
-        title = tr("Vpc {router} has no usable route to {address}. {why}", why=why, **values)
-    else:
-        title = tr("Vpc {router} has no route to {address}.", **values)
-    return verdict_finding("no_route", Effect.STOPS, title)
+    why = unused_route(trace, model)
+    return (NoUsableRoute if why else NoRouteInVpc)(why, router, trace.last_address())
+
+
+def lacks_route(finding: Finding) -> bool:
+    """Return whether a finding states that a logical router has no route for the packet."""
+    return isinstance(finding.fault, NoRouteInVpc) or flow_reason(finding) is Reason.NO_ROUTE
 
 
 def takes_fallback_route(trace: TracedPacket, model: Model) -> bool:
@@ -256,132 +272,23 @@ def takes_fallback_route(trace: TracedPacket, model: Model) -> bool:
     )
 
 
-def router_is_next_hop(trace: TracedPacket, model: Model) -> Finding | None:
+class OwnNextHop(Loss, frozen=True):
+    key = "own_hop"
+    title = N_("Next hop {ip} is an address of router {router} itself, so the packet is lost.")
+    not_in_facts = ("target",)
+    ip: str
+    router: str
+    target: str
+
+    @property
+    def advice(self) -> str:
+        return text_for("next.own_hop", ip=self.ip, target=self.target, router=self.router)
+
+
+def router_is_next_hop(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a next hop that is an address of the router itself."""
-    router = _looping_router(trace, model)
-    if not router:
-        return None
-    hop = trace.unresolved_hop
-    title = tr(
-        "Next hop {ip} is an address of router {router} itself, so the packet is lost.", ip=hop, router=router
-    )
-    advice = text_for("next.own_hop", ip=hop, target=trace.packet.ip_dst, router=router)
-    return verdict_finding("own_hop", Effect.STOPS, title, advice)
-
-
-def missing_node_policy(trace: TracedPacket, model: Model) -> Finding | None:
-    """Explain why a packet takes a route that leads to its own router.
-
-    Kube-OVN's default VPC has such a default route. Policies are meant to send the pods of each node's port group
-    to that node instead, so the finding names what is missing for this pod.
-    """
-    router = _looping_router(trace, model)
-    if not router:
-        return None
-    source = trace.source
-    packet = trace.packet
-    group = gateway_group(source.switch, source.node)
-    name = f"{group}_ip{packet.family}"
-    uses_group = not _matches_policy(trace, router) and not _is_centralized(model, source.switch)
-    members = address_set(model, name) if uses_group else None
-    if members is None:
-        return None
-    is_member = packet.ip_src in members
-    if why := unused_policy(model, router, f"${name}" if is_member else packet.ip_src):
-        return verdict_finding("unused_policy", Effect.STOPS, why, tr("See ko-tui status."))
-    return _no_node_policy(source, router) if is_member else _why_not_in_group(trace, model, router, group)
-
-
-def _is_centralized(model: Model, name: str) -> bool:
-    subnet = read_if_available(None, model.object, Subnet, name)
-    return subnet is not None and subnet.spec.gateway_type == "centralized"
-
-
-def _no_node_policy(source: Endpoint, router: str) -> Finding:
-    return verdict_finding(
-        "no_node_policy",
-        Effect.STOPS,
-        tr(
-            "Router {router} has no policy that sends packets of {end} to {node}.",
-            router=router,
-            end=source.key,
-            node=source.node,
-        ),
-        tr(
-            "kube-ovn-controller creates this policy: check its log. List them: ko-tui nbctl "
-            "lr-policy-list {router}",
-            router=router,
-        ),
-    )
-
-
-def _matches_policy(trace: TracedPacket, router: str) -> bool:
-    """Return whether a policy decides the way of a packet, so that the one for its node does not matter."""
-    stages = (step.stage for step in trace.flows.stages if step.datapath == router)
-    return any(stage.name == "lr_in_policy" and stage.priority for stage in stages)
-
-
-def _why_not_in_group(trace: TracedPacket, model: Model, router: str, group: str) -> Finding:
-    """Return why the source address of a packet is not in the port group of its node."""
-    source = trace.source
-    address = trace.packet.ip_src
-    if address not in source.ips:
-        return verdict_finding(
-            "vip_not_in_group",
-            Effect.STOPS,
-            tr(
-                "No policy of router {router} sends packets from {address} to {node}: port group {group} has only"
-                " the pods' own addresses.",
-                router=router,
-                address=address,
-                node=source.node,
-                group=group,
-            ),
-            tr(
-                "Send from the pod's own address, or set gatewayType: centralized on the subnet, which needs no "
-                "policy for each node."
-            ),
-        )
-    if _has_own_gateway(model, source):
-        return verdict_finding(
-            "no_pod_policy",
-            Effect.STOPS,
-            tr(
-                "{end} has an EIP, SNAT or its own gateway, but router {router} has no active policy for it.",
-                end=source.key,
-                router=router,
-            ),
-            tr(
-                "Check that the router has a port to the pod's gateway, and a policy for {address}: ko-tui "
-                "nbctl show {router}; ko-tui nbctl lr-policy-list {router}",
-                router=router,
-                address=address,
-            ),
-        )
-    return verdict_finding(
-        "not_in_group",
-        Effect.STOPS,
-        tr(
-            "The address of {end} is missing from port group {group}, so no policy of router {router} sends its "
-            "packets to {node}.",
-            end=source.key,
-            group=group,
-            router=router,
-            node=source.node,
-        ),
-        tr(
-            "kube-ovn-controller writes the port group. Read its log: kubectl logs -n {namespace} -l "
-            "app=kube-ovn-controller --tail=200",
-            namespace=model.namespace,
-        ),
-    )
-
-
-def _has_own_gateway(model: Model, nic: Endpoint) -> bool:
-    """Return whether a pod asks for an EIP, SNAT or a gateway. It then needs no policy of its node."""
-    pod = model.object(Pod, nic.pod_key)
-    names = ("north_gateway",) if model.flags.enable_eip_snat is False else ("north_gateway", "eip", "snat")
-    return pod is not None and any(map(pod.ovn_annotation, names))
+    router = looping_router(trace, model)
+    return OwnNextHop(trace.unresolved_hop, router, trace.packet.ip_dst) if router else None
 
 
 def router_with_own_next_hop(trace: TracedPacket, model: Model) -> str:
@@ -397,20 +304,28 @@ def router_with_own_next_hop(trace: TracedPacket, model: Model) -> str:
     return stage.datapath if router_port is not None and router_port.datapath in owners else ""
 
 
-def unclaimed_virtual_address(trace: TracedPacket, model: Model) -> Finding | None:
+class Unclaimed(Loss, frozen=True):
+    key = "unclaimed"
+    title = N_("No port has claimed the virtual address {address} ({name}).")
+    advice = N_("Check keepalived in these pods, which may claim it: {parents}.")
+    parents: tuple[str, ...]
+    address: str
+    name: str
+
+
+class UnclaimedByHolder(PossibleLoss, frozen=True):
+    key = "unclaimed"
+    title = N_("{port} has the virtual address {address}, but has not claimed it.")
+    port: str
+    address: str
+
+
+def unclaimed_virtual_address(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a virtual address that none of its parent ports has claimed."""
     hop = trace.unresolved_hop
     virtual = known_bindings(model).virtual(trace.packet.inport, hop) if hop else None
     if virtual is None or virtual.parent:
         return None
     if holder := virtual_holder(model, virtual, hop):
-        title = tr(
-            "{port} has the virtual address {address}, but has not claimed it.", port=holder.name, address=hop
-        )
-        return verdict_finding("unclaimed", Effect.MAY_STOP, title)
-    return verdict_finding(
-        "unclaimed",
-        Effect.STOPS,
-        tr("No port has claimed the virtual address {address} ({name}).", address=hop, name=virtual.name),
-        tr("Check keepalived in these pods, which may claim it: {parents}.", parents=virtual.parents),
-    )
+        return UnclaimedByHolder(holder.name, hop)
+    return Unclaimed(virtual.parents, hop, virtual.name)

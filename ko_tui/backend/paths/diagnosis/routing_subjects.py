@@ -19,27 +19,30 @@ from ko_tui.backend.model.path import Routing
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.services.endpoints import NoEndpoints, UnknownTargetPort
+from ko_tui.backend.paths.diagnosis.endpoint_rules import OtherVpc, PodEnded, ToItself
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.diagnosis.service_faults import PortNotServed
 from ko_tui.backend.paths.diagnosis.service_rules import has_other_endpoints
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.backend.paths.faults import flow_reason
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.row_names import gateway_group
 from ko_tui.texts.i18n import join, tr
 lazy from ko_tui.backend.network.row_checks import check_rows_of, harmful
 lazy from ko_tui.backend.network.writers.topology_rows import POLICY, ROUTE, route_match
 lazy from ko_tui.backend.network.writers.vpcs import own_routes
 
-_EXPLAINED = frozenset(
-    {"acl", NoEndpoints.key, UnknownTargetPort.key, "ended", "not_served", "other_vpc", "to_itself"}
-)
-"""The reasons for a loss that no row of a switch or router can be behind."""
+_EXPLAINED = (NoEndpoints, UnknownTargetPort, PodEnded, PortNotServed, OtherVpc, ToItself)
+"""The faults that no row of a switch or router can be behind."""
 _CAUSES_FIRST = {"Vpc": -3, "Subnet": -2, "Node": -1}
 
 
 def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -> Finding | None:
     """Return the first difference that changes the way of a packet, as a warning with one line of text; or None."""
-    if decision.of_packet.key in _EXPLAINED or not trace.flows.stages:
+    verdict = decision.of_packet
+    if isinstance(verdict.fault, _EXPLAINED) or flow_reason(verdict) is Reason.ACL or not trace.flows.stages:
         return None
     routing = _routing(trace, decision)
     suspects = list(_suspects(trace, model, routing))
@@ -52,7 +55,9 @@ def routing_difference(trace: TracedPacket, model: Model, decision: Diagnosis) -
     if not problems:
         return None
     findings = cluster_findings(problems, {}, model.namespace)
-    finding = min(findings, key=lambda finding: _CAUSES_FIRST.get(finding.facts["kind"], 0))
+    finding = min(
+        findings, key=lambda finding: _CAUSES_FIRST.get(finding.cause.kind, 0) if finding.cause else 0
+    )
     title = tr("{name}: {text}.", name=finding.title, text=finding.evidence)
     return replace(finding, severity=Severity.WARNING, title=join(" ", (title, finding.effect)))
 
@@ -71,7 +76,7 @@ def _routing(trace: TracedPacket, decision: Diagnosis) -> Routing:
         is_lost=not decision.arrives and trace.destination.lsp not in trace.outputs,  # else a node loses it
         leaves=trace.goes_to_nodes or trace.goes_to_physical_network,
         misses_balancer=trace.misses_load_balancer,
-        ends_at_port=is_of_pod or verdict.key == "port_security",
+        ends_at_port=is_of_pod or flow_reason(verdict) is Reason.PORT_SECURITY,
         is_internal="address" not in (trace.source.kind, trace.destination.kind),
     )
 

@@ -1,22 +1,19 @@
 """Rules about Services and load balancers."""
 
-from msgspec.structs import replace
-
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import RULE_PREFIXES, Service, SwitchLBRule
 from ko_tui.backend.model.facts.controller import service_ranges
 from ko_tui.backend.model.facts.nodes import device_to, in_userspace
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.services import load_balancer_backends
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import path_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import ServedPort, service_ports
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.rows import northbound_rows
 from ko_tui.backend.model.unread import read_if_available, read_or
-from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.services.endpoints import (
     NoEndpointForConnection,
     known_backends,
@@ -26,8 +23,21 @@ from ko_tui.backend.network.services.endpoints import (
     stale_endpoints,
 )
 from ko_tui.backend.network.services.health_checks import check_monitors
-from ko_tui.backend.paths.diagnosis.model import SWITCH_VIP
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
+from ko_tui.backend.paths.diagnosis.service_faults import (
+    BalancedForOutside,
+    ClusterIpAtPod,
+    FirstConnectionLost,
+    KnownConnection,
+    NotBalanced,
+    PortNotServed,
+    RequestedBackend,
+    ServicePing,
+    StaleEndpoint,
+    StatelessAcl,
+    SwitchVip,
+    UnusedClusterIp,
+)
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding, packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
 from ko_tui.ovn.addresses import canonical_text, in_networks, split_list
@@ -35,14 +45,13 @@ from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, host_of, split_port
 from ko_tui.ovn.reason import Reason
-from ko_tui.texts.i18n import tr
 
 STATELESS_ACTION = (
     "reg0[16] = 1;"  # an allow-stateless ACL: the packet skips conntrack and the load balancers
 )
 
 
-def stale_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
+def stale_endpoint(trace: TracedPacket, model: Model) -> Fault | None:
     """Report that a load balancer chose an endpoint that the Service no longer has."""
     service = trace.destination
     if service.kind != "service" or not served_port(trace):
@@ -50,16 +59,8 @@ def stale_endpoint(trace: TracedPacket, model: Model) -> Finding | None:
     address = trace.last_address()
     backends = load_balancer_backends(trace.flows.trace)
     chosen = next((backend for backend in backends if host_of(backend) == address), trace.backend)
-    if not chosen:
-        return None
-    if not stale_endpoints(model.cluster, service.namespace, service.name, [chosen]):
-        return None
-    return verdict_finding(
-        "stale_endpoint",
-        Effect.STOPS,
-        tr("{end} no longer has this endpoint, but OVN still sends connections to it.", end=service.key),
-        tr("Check the kube-ovn-controller log."),
-    )
+    is_stale = chosen and stale_endpoints(model.cluster, service.namespace, service.name, [chosen])
+    return StaleEndpoint(service.key) if is_stale else None
 
 
 def failed_health_check(trace: TracedPacket, model: Model) -> Finding | None:
@@ -72,7 +73,7 @@ def failed_health_check(trace: TracedPacket, model: Model) -> Finding | None:
     return deciding_finding(problems, packet_path(trace, model))
 
 
-def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Finding | None:
+def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a pod that connects to a load balancer of its own router, and so gets the reply from the endpoint.
 
     A router with a gateway port translates back only the replies that leave by that port (ovn-northd(8),
@@ -91,20 +92,11 @@ def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Finding | No
     vip = (address, str(trace.packet.dst_port))
     for balancer in northbound_rows(model, "Load_Balancer", "name", "vips"):
         if vip in map(split_port, balancer["vips"] or {}):
-            return verdict_finding(
-                "balanced_outside",
-                verdict,
-                tr(
-                    "Load balancer {name} on the VPC's router serves {address} only for clients outside the VPC.",
-                    address=address,
-                    name=balancer["name"],
-                ),
-                tr("From pods, connect to its endpoints or to a Service."),
-            )
+            return BalancedForOutside(address, balancer["name"], verdict)
     return None
 
 
-def translated_to_switch_vip(trace: TracedPacket, model: Model) -> Finding | None:
+def translated_to_switch_vip(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a packet to which a router gives the address of a SwitchLBRule.
 
     A switch does not balance the packets that come from a router (ovn-northd(8), ls_in_pre_lb).
@@ -116,16 +108,7 @@ def translated_to_switch_vip(trace: TracedPacket, model: Model) -> Finding | Non
         return None
     for rule in read_if_available((), model.objects, SwitchLBRule):
         if address in map(canonical_text, split_list(rule.spec.vip)):
-            title = tr(
-                "Router {router} translates the packet to {address}, the address of SwitchLBRule {name}. A switch does "
-                "not balance packets that come from its router.",
-                router=router,
-                address=address,
-                name=rule.name,
-            )
-            advice = tr("Point the NAT rule at a pod instead.")
-            finding = verdict_finding(SWITCH_VIP, Effect.STOPS, title, advice)
-            return replace(finding, cause=ObjectRef(rule.kind, rule.name))
+            return SwitchVip(router, address, rule.name, ObjectRef(rule.kind, rule.name))
     return None
 
 
@@ -137,22 +120,15 @@ def _node_may_forward(trace: TracedPacket, model: Model) -> bool:
     return read_or(None, device_to, model, node, trace.packet.ip_dst) != ""
 
 
-def unused_cluster_ip(trace: TracedPacket, model: Model) -> Finding | None:
+def unused_cluster_ip(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a packet that reaches a node for an address in the Service range, if no Service is known to have it."""
     address = trace.packet.ip_dst
     if trace.destination.kind != "address" or not trace.goes_to_nodes or trace.last_address() != address:
         return None
-    if not in_networks(address, service_ranges(model.cluster)):
-        return None
-    return verdict_finding(
-        "unused_cluster_ip",
-        Effect.MAY_STOP,
-        tr("{address} is in the Service range, but no Service with this address was found.", address=address),
-        tr("A recreated Service gets a new address. Compare with kubectl get services -A"),
-    )
+    return UnusedClusterIp(address) if in_networks(address, service_ranges(model.cluster)) else None
 
 
-def port_not_served(trace: TracedPacket, model: Model) -> Finding | None:
+def port_not_served(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a connection to a port that the Service does not have."""
     packet = trace.packet
     if not trace.needs_load_balancer or packet.protocol not in PORT_PROTOCOLS:
@@ -161,28 +137,11 @@ def port_not_served(trace: TracedPacket, model: Model) -> Finding | None:
     is_translated = trace.last_address() not in ("", packet.ip_dst)
     if served_port(trace) or is_translated or load_balancer_backends(trace.flows.trace):
         return None
-    port = f"{packet.protocol} {packet.dst_port}"
-    finding = verdict_finding(
-        "not_served",
-        Effect.STOPS,
-        tr(
-            "{end} has no port {port}. Its ports: {ports}.",
-            end=trace.destination.key,
-            port=port,
-            ports=_ports(trace),
-        ),
+    dialled = (packet.protocol, str(packet.dst_port))
+    meant = next(
+        (port for port in service_ports(trace.destination) if (port.protocol, port.target) == dialled), None
     )
-    for served in service_ports(trace.destination):
-        if (served.protocol, served.target) == (packet.protocol, str(packet.dst_port)):
-            return replace(
-                finding,
-                next_step=tr(
-                    "{target} is the targetPort of its pods. Connect to port {port} of the Service.",
-                    target=served.target,
-                    port=served.number,
-                ),
-            )
-    return finding
+    return PortNotServed(trace.destination.key, " ".join(dialled), _ports(trace), meant)
 
 
 def without_endpoints(trace: TracedPacket, model: Model) -> Finding | None:
@@ -219,26 +178,16 @@ def no_endpoint_finding(service: Endpoint, trace: TracedPacket, model: Model) ->
     return path_finding(problem or NoEndpointForConnection(subject), Effect.STOPS, "")
 
 
-def no_load_balancer(trace: TracedPacket, model: Model) -> Finding | None:
+def no_load_balancer(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a connection to a Service that no load balancer translates, and that no node can translate either."""
     if not trace.stays_untranslated:
         return None
     if STATELESS_ACTION in trace.flows.trace.actions:
-        return verdict_finding(
-            "stateless",
-            Effect.STOPS,
-            tr(
-                "An allow-stateless ACL of {switch} makes the packet skip the load balancers, which serve {end} "
-                "({address}).",
-                end=trace.destination.key,
-                address=trace.packet.ip_dst,
-                switch=trace.source.switch,
-            ),
-        )
+        return StatelessAcl(trace.destination.key, trace.packet.ip_dst, trace.source.switch)
     has_no_route = trace.reason is Reason.RESOLVE and router_with_own_next_hop(trace, model)
     is_lost = trace.goes_to_physical_network or trace.flows.effect is Effect.STOPS or has_no_route
     if is_lost or (trace.goes_to_nodes and _is_rule_vip(trace, model)):
-        return _not_balanced(Effect.STOPS, trace)
+        return NotBalanced.of(trace, Effect.STOPS)
     return _cluster_ip_at_next_hop(trace)
 
 
@@ -249,26 +198,24 @@ def _is_rule_vip(trace: TracedPacket, model: Model) -> bool:
     return bool(service and service.rule_vips)
 
 
-def _cluster_ip_at_next_hop(trace: TracedPacket) -> Finding | None:
+def _cluster_ip_at_next_hop(trace: TracedPacket) -> Fault | None:
     """Report a cluster IP that a route sends to a pod. It is lost in its sender, or a gateway without a rule."""
     is_at_pod = trace.flows.arrives and not trace.goes_to_nodes
     if not is_at_pod or trace.last_address() not in trace.destination.ips:
         return None
     gateway = trace.observed.gateway
     if gateway is None and trace.source.lsp not in trace.outputs:
-        return untyped_replace(_not_balanced(Effect.MAY_STOP, trace), key="cluster_ip_at_pod")
+        return ClusterIpAtPod.of(trace, Effect.MAY_STOP)
     may_translate = gateway and (gateway.dnat or not gateway.is_known)
-    return None if may_translate else _not_balanced(Effect.STOPS, trace)
+    return None if may_translate else NotBalanced.of(trace, Effect.STOPS)
 
 
-def left_to_kube_proxy(trace: TracedPacket, model: Model) -> Finding | None:
+def left_to_kube_proxy(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a connection to a Service that OVN passes on untranslated. A node may still translate it."""
-    if not trace.stays_untranslated:
-        return None
-    return _not_balanced(_left_if_handed_over(trace), trace)
+    return NotBalanced.of(trace, _left_if_handed_over(trace)) if trace.stays_untranslated else None
 
 
-def ping(trace: TracedPacket, model: Model) -> Finding | None:
+def ping(trace: TracedPacket, model: Model) -> Fault | None:
     """Report that a Service does not reply to ping."""
     if (
         not trace.is_service_request
@@ -276,46 +223,23 @@ def ping(trace: TracedPacket, model: Model) -> Finding | None:
         or trace.packet.protocol is not Protocol.ICMP
     ):
         return None
-    verdict = _left_if_handed_over(trace)
-    return verdict_finding(
-        "service_ping",
-        Effect.MAY_STOP if verdict is Effect.LEAVES else verdict,  # only a node with IPVS replies
-        tr(
-            "Services do not reply to ping: no load balancer handles ICMP packets to {end}. Trace one of its "
-            "ports: {port}.",
-            end=trace.destination.key,
-            port=_ports(trace) or "tcp 80",
-        ),
-    )
+    verdict = Effect.MAY_STOP if _left_if_handed_over(trace) else None  # only a node with IPVS replies
+    return ServicePing(trace.destination.key, _ports(trace) or "tcp 80", verdict)
 
 
-def known_connection(trace: TracedPacket, model: Model) -> Finding | None:
+def known_connection(trace: TracedPacket, model: Model) -> Fault | None:
     """Note that a trace cannot show how an existing connection to a Service is translated."""
     if not trace.is_service_request or trace.source.kind == "node" or trace.is_new_connection:
         return None
-    if trace.packet.protocol is Protocol.ICMP:
-        return None
-    return verdict_finding(
-        "known_connection",
-        None,
-        tr(
-            "The trace cannot see how an existing connection to {end} was translated on the node, so the "
-            "packet stays untranslated here. Trace a new connection (without --ct).",
-            end=trace.destination.key,
-        ),
-    )
+    return None if trace.packet.protocol is Protocol.ICMP else KnownConnection(trace.destination.key)
 
 
-def requested_backend(trace: TracedPacket, model: Model) -> Finding | None:
+def requested_backend(trace: TracedPacket, model: Model) -> Fault | None:
     """Note that the packet went to the requested endpoint without passing the load balancer."""
-    if not trace.backend or not trace.misses_load_balancer:
-        return None
-    return verdict_finding(
-        "backend", None, tr("Traced to endpoint {backend}, as requested.", backend=trace.backend)
-    )
+    return RequestedBackend(trace.backend) if trace.backend and trace.misses_load_balancer else None
 
 
-def session_affinity(trace: TracedPacket, model: Model) -> Finding | None:
+def session_affinity(trace: TracedPacket, model: Model) -> Fault | Finding | None:
     """Report the endpoint that session affinity keeps a client on, or that its first connection is lost.
 
     The first packet selects an endpoint and is dropped. A userspace datapath drops its retransmissions too.
@@ -324,17 +248,7 @@ def session_affinity(trace: TracedPacket, model: Model) -> Finding | None:
         return trace.observed.affinity if trace.flows.arrives else None
     actions = trace.flows.trace.actions
     has_affinity = trace.observed.is_affinity_repeat or any("commit_lb_aff(" in action for action in actions)
-    if not has_affinity or not in_userspace(model, trace.source.node):
-        return None
-    return verdict_finding(
-        "first_connection",
-        Effect.STOPS_SOME,
-        tr(
-            "Session affinity: with a userspace datapath, the first connection of each client times out. The "
-            "next one works."
-        ),
-        tr("Connect again, or set sessionAffinity: None on the Service."),
-    )
+    return FirstConnectionLost() if has_affinity and in_userspace(model, trace.source.node) else None
 
 
 def served_port(trace: TracedPacket) -> ServedPort | None:
@@ -351,19 +265,3 @@ def _ports(trace: TracedPacket) -> str:
 
 def _left_if_handed_over(trace: TracedPacket) -> Effect | None:
     return Effect.LEAVES if trace.goes_to_nodes or trace.goes_to_physical_network else None
-
-
-def _not_balanced(verdict: Effect | None, trace: TracedPacket) -> Finding:
-    source = trace.source
-    address = trace.packet.ip_dst
-    return verdict_finding(
-        "not_balanced",
-        verdict,
-        tr(
-            "No load balancer of subnet {switch} (VPC {vpc}) serves {end} ({address}).",
-            end=trace.destination.key,
-            address=address,
-            vpc=source.vpc,
-            switch=source.switch,
-        ),
-    )

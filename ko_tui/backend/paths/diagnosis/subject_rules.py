@@ -11,13 +11,13 @@ from ko_tui.backend.model.doubts import doubts, may_differ_from_nodes
 from ko_tui.backend.model.facts.nat import floating_ips
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
 from ko_tui.backend.model.facts.ports import known_bindings, known_receiver, nic_of_port, with_own_addresses
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Detail, Finding
 from ko_tui.backend.model.findings import path_finding, unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.problem import Problem, Subject
 from ko_tui.backend.model.unread import SkippedError, UnreadError, read_if_available
-from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.nodes.daemons import (
     Disconnected,
     FlowsRejected,
@@ -31,8 +31,8 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
+from ko_tui.backend.paths.diagnosis.doubts import UnconfirmedDrop
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
-from ko_tui.backend.paths.diagnosis.model import unconfirmed_drop
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.reason import BY_ACLS, Reason
@@ -71,7 +71,7 @@ def changed_sender(trace: TracedPacket, model: Model) -> Finding | None:
     )
 
 
-def outdated_node(trace: TracedPacket, model: Model) -> Finding | None:
+def outdated_node(trace: TracedPacket, model: Model) -> Fault | None:
     """Report that a node on the path of a lost packet may have other flows than were traced."""
     nodes = nodes_passed(trace, model)
     if not nodes:
@@ -83,13 +83,13 @@ def outdated_node(trace: TracedPacket, model: Model) -> Finding | None:
     for problem in problems:
         if isinstance(problem, (Silent, Disconnected, Paused, Stuck, FlowsRejected)):
             finding = path_finding(problem, Effect.STOPS, model.namespace)
-            return unconfirmed_drop(finding.title, finding.next_step)
+            return UnconfirmedDrop(finding.title, finding.next_step)
     for error in result.errors:
         if error.withholds_verdict and error.node in nodes and error.source != INSIDE_PODS:
-            return unconfirmed_drop(unread_finding(error).title, error.advice)
+            return UnconfirmedDrop(unread_finding(error).title, error.advice)
     if may_differ_from_nodes(model.cluster):
         doubt, *_ = doubts(model.cluster)
-        return unconfirmed_drop(doubt.title, doubt.next_step)
+        return UnconfirmedDrop(doubt.title, doubt.next_step)
     return None
 
 
@@ -135,6 +135,15 @@ def end_finding(
     return finding
 
 
+class SentFrom(Detail, frozen=True):
+    """The ``port`` of the sender of the packet that a problem affects."""
+
+    port: str
+
+    def added_to(self, facts: dict[str, object]) -> dict[str, object]:
+        return facts | {"is_sender": facts.get("port") == self.port}
+
+
 def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding | None:
     """Return the finding of the first problem with the worst effect on a packet; None if none affects it."""
     verdicts: dict[Problem, Effect | None] = {}
@@ -153,10 +162,7 @@ def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding |
             verdicts[problem] is None,
         ),
     )
-    finding = path_finding(worst, verdicts[worst], path.model.namespace)
-    return untyped_replace(
-        finding, facts={**finding.facts, "is_sender": finding.facts.get("port") == path.sender}
-    )
+    return path_finding(worst, verdicts[worst], path.model.namespace).having(SentFrom(path.sender))
 
 
 def _ports(trace: TracedPacket, model: Model) -> Iterator[Port]:

@@ -11,7 +11,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.network.gateways.pods import GatewayPass
 from ko_tui.backend.network.services.proxy import ProxiedService
-from ko_tui.backend.paths.diagnosis.model import undefined_path
+from ko_tui.backend.paths.diagnosis.doubts import undefined_path
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.priorities import policy_purpose

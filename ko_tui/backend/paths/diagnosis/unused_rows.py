@@ -10,13 +10,12 @@ from msgspec.structs import replace
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.static_routes import policies_of, unused_routes, why_route_unused
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.finding import Detail, Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.model.severity import SEVERITY_OF
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.paths.diagnosis.deciding_route import route_name
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.addresses import in_networks, parse_network
@@ -30,7 +29,6 @@ from ko_tui.util.regex import regex
 lazy from ko_tui.backend.network.invalid_matches import InvalidMatch, NameStartsWithDigit
 lazy from ko_tui.backend.network.row_checks import check_rows_of
 
-WOULD_REROUTE = "would_reroute"  # the fact that an invalid policy is meant to give this packet its next hop
 _POLICY = "Logical_Router_Policy"
 _ADDRESS_TEST = regex(r"\bip[46]?\.(src|dst) *==? *([$\w.:/,-]+)")
 
@@ -68,9 +66,17 @@ def invalid_reroute(trace: TracedPacket, model: Model, router: str) -> Finding |
     """Return the loss of a packet that would get its next hop from a policy, if OVN could parse that."""
     for step, policy in _invalid_policies_passed(trace, model):
         if step.datapath == router and policy["nexthops"] and _names_packet(model, policy["match"], step):
-            for finding in _findings(model, _POLICY, policy["_uuid"]):
-                return replace(finding, verdict=Effect.STOPS, severity=SEVERITY_OF[Effect.STOPS])
+            for problem in _problems(model, _POLICY, policy["_uuid"]):
+                return replace(
+                    _note(model, problem), verdict=Effect.STOPS, severity=SEVERITY_OF[Effect.STOPS]
+                )
     return None
+
+
+class PolicyPurpose(Detail, frozen=True):
+    """Whether an invalid policy is meant to give this packet its next hop."""
+
+    would_reroute: bool
 
 
 def invalid_rule_notes(trace: TracedPacket, model: Model) -> Iterator[Finding]:
@@ -78,9 +84,9 @@ def invalid_rule_notes(trace: TracedPacket, model: Model) -> Iterator[Finding]:
     for step, policy in _invalid_policies_passed(trace, model):
         is_named = _names_packet(model, policy["match"], step)
         if is_named is not False:
-            facts = {WOULD_REROUTE: bool(is_named and policy["nexthops"])}
-            for finding in _findings(model, _POLICY, policy["_uuid"]):
-                yield untyped_replace(finding, facts={**finding.facts, **facts})
+            purpose = PolicyPurpose(would_reroute=bool(is_named and policy["nexthops"]))
+            for problem in _problems(model, _POLICY, policy["_uuid"]):
+                yield _note(model, problem).having(purpose)
     switches = {step.datapath: step for step in trace.flows.stages if step.stage.name.startswith("ls_")}
     for subnet in read_or((), model.objects, Subnet):
         if subnet.name in switches and any(is_invalid_match(acl.match) for acl in subnet.spec.acls):
@@ -90,9 +96,9 @@ def invalid_rule_notes(trace: TracedPacket, model: Model) -> Iterator[Finding]:
 def _invalid_acls(model: Model, step: ExplainedStage) -> Iterator[Finding]:
     switch = model.named("Logical_Switch", step.datapath, ("acls",))
     for uuid in (switch or {}).get("acls", ()):
-        for finding in _findings(model, "ACL", uuid):
-            if _names_packet(model, finding.facts.get("actual", ""), step) is not False:
-                yield finding
+        for problem in _problems(model, "ACL", uuid):
+            if _names_packet(model, problem.actual, step) is not False:
+                yield _note(model, problem)
 
 
 @fact(_POLICY)
@@ -135,10 +141,12 @@ def _address_sets(model: Model) -> Mapping[str, str]:
     return {row["name"]: ",".join(many(row["addresses"])) for row in rows}
 
 
-def _findings(model: Model, table: str, uuid: str) -> Iterator[Finding]:
+def _problems(model: Model, table: str, uuid: str) -> list[InvalidMatch]:
     result = check_rows_of(model, [ObjectRef(table, "", uuid)], lambda item: isinstance(item, InvalidMatch))
-    for problem in result.problems:
-        if isinstance(problem, InvalidMatch):
-            finding = finding_of(problem, model.namespace)
-            detail = problem.actual if isinstance(problem, NameStartsWithDigit) else problem.seen
-            yield replace(finding, title=tr("{name}: {text}.", name=finding.title, text=detail))
+    return [problem for problem in result.problems if isinstance(problem, InvalidMatch)]
+
+
+def _note(model: Model, problem: InvalidMatch) -> Finding:
+    finding = finding_of(problem, model.namespace)
+    detail = problem.actual if isinstance(problem, NameStartsWithDigit) else problem.seen
+    return replace(finding, title=tr("{name}: {text}.", name=finding.title, text=detail))

@@ -4,13 +4,15 @@ from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import SKIPS_POLICY
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.paths.diagnosis.model import ENDPOINT_NOTES, Diagnosis
+from ko_tui.backend.model.traits import Trait
+from ko_tui.backend.network.ports.inside import InsidePod
+from ko_tui.backend.paths.diagnosis.flow_notes import note_text
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.diagnosis.route_rules import lacks_route
+from ko_tui.backend.paths.diagnosis.subject_rules import SentFrom
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.effects import Effect, Part
-from ko_tui.ovn.explain.model import EndpointRemark, ExplainedStage, ExplainedTrace, Remark, Waypoint
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Waypoint
 from ko_tui.ovn.explain.trace.effect import mark_loss
 from ko_tui.texts.i18n import join
 
@@ -32,7 +34,7 @@ def worded(flows: ExplainedTrace, diagnosis: Diagnosis, end: Hop) -> ExplainedTr
         decided=flows.decided if is_by_flows else "",
         cause=titles[0] if len(titles) == 1 else join("\n", titles),
         cause_object=diagnosis.cause_object,
-        skips_policy=any(SKIPS_POLICY in note.facts for note in diagnosis.notes),
+        skips_policy=any(note.has(Trait.SKIPS_POLICY) for note in diagnosis.notes),
         notes=list(map(note_text, diagnosis.notes)),
         next_steps=[step.text for step in diagnosis.next_steps],
     )
@@ -49,15 +51,9 @@ def _word_loss(stages: Sequence[ExplainedStage], end: Hop) -> None:
 def _waypoints(points: Sequence[Waypoint], end: Hop) -> Sequence[Waypoint]:
     """Return those that the packet passes. A pod or router that loses it is the last, and is marked as a drop."""
     finding = end.statement
-    if points and finding.facts.get("is_inside_pod"):
-        points = points[:1] if finding.facts.get("is_sender", True) else points
-    elif not points or not end.stops or not (finding.key == "no_route" or points[-1].kind == "controller"):
+    if points and isinstance(finding.fault, InsidePod):
+        sender = finding.detail(SentFrom)
+        points = points if sender and sender.port != finding.fault.subject.port else points[:1]
+    elif not points or not end.stops or not (lacks_route(finding) or points[-1].kind == "controller"):
         return points
     return [*points[:-1], replace(points[-1], kind="drop")]
-
-
-def note_text(note: Finding) -> str:
-    """Return the text of a note in the class by which renderers select its style."""
-    if note.key in ENDPOINT_NOTES:
-        return EndpointRemark(note.title)
-    return Remark(note.title) if note.severity is Severity.INFO else note.title

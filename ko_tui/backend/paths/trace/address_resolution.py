@@ -11,20 +11,30 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.cause import find_cause
+from ko_tui.backend.paths.faults import Loss
 from ko_tui.backend.paths.trace.local import simulate_verdict
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.ovn.addresses import in_networks, split_addresses
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import BROADCAST, IP_PROTOCOLS, Protocol, solicited_mac
 from ko_tui.ovn.reason import BY_ACLS, Reason
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 from ko_tui.util.regex import regex
 
 _ONLY_IP = regex(r"(?:^|[ (])(?:ip[46]?|tcp|udp|sctp|icmp[46]?)\b")
 _FILTERED = (*BY_ACLS, Reason.PORT_SECURITY)
+
+
+class ArpBlocked(Loss, frozen=True):
+    key = "arp_blocked"
+    title = N_("{name} cannot resolve the MAC address of {address}: ARP or ND is blocked. {why}")
+    advice = N_("Trace the lookup: {command}")
+    command: str
+    name: str
+    address: str
+    why: str
 
 
 class Resolution(NamedTuple):
@@ -67,15 +77,8 @@ class Resolution(NamedTuple):
         cause = read_or(None, find_cause, trace, self.trace.model)
         request = (trace.source.display_key, trace.packet.ip_dst, *str(trace.packet.protocol).split())
         command = own_command("trace", *request)
-        title = tr(
-            "{name} cannot resolve the MAC address of {address}: ARP or ND is blocked. {why}",
-            name=trace.source.display_key,
-            address=trace.packet.ip_dst,
-            why=(cause and cause.title) or trace.flows.headline,
-        )
-        return verdict_finding(
-            "arp_blocked", Effect.STOPS, title, tr("Trace the lookup: {command}", command=command)
-        )
+        why = (cause and cause.title) or trace.flows.headline
+        return Finding.of(ArpBlocked(command, trace.source.display_key, trace.packet.ip_dst, why))
 
     def is_router(self, mac: str) -> bool:
         """Return whether a MAC address is that of the sender's router, which forwards packets for any address."""

@@ -7,20 +7,36 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.facts.affinity import learned_endpoint
+from ko_tui.backend.model.fault import Fault, Note
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import owner_of_address
-from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.unread import read_or
+from ko_tui.backend.paths.faults import Loss
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.ovn.effects import STOPPING, Effect
 from ko_tui.ovn.explain.trace.verdict import packet_at
 from ko_tui.ovn.output.trace_model import Trace, states_for_answer
 from ko_tui.ovn.packet import Protocol, host_of, split_port, with_port
 from ko_tui.ovn.reason import Reason
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 from ko_tui.util.regex import regex
 
-SECOND_PACKET = "second_packet"  # the key of the note that the trace shows the second packet of a connection
 _SELECT = regex(r"\bselect\((?:values=\()?([\d=, ]+)\)")  # among next hops (ovn-sb(5))
+
+
+class EcmpNote(Note, frozen=True):
+    key = "ecmp"
+    title = N_("The route has {count} ECMP next hops; the trace shows one.")
+    count: int
+
+
+class UnequalNextHops(Fault, frozen=True):
+    key = "next_hops"
+    title = N_("Arrives via only {arriving} of {count} ECMP next hops: {why}.")
+    arriving: int
+    count: int
+    why: str
+    packet_effect: Effect
 
 
 def trace_worst_next_hop(result: Leg, trace: Callable[[TracePlan], Leg]) -> Leg:
@@ -37,17 +53,10 @@ def trace_worst_next_hop(result: Leg, trace: Callable[[TracePlan], Leg]) -> Leg:
     worst = replace(worst, plan=replace(worst.plan, request=plan.request))
     arriving = sum(by_hop.diagnosis.arrives for by_hop in results)
     if arriving in (0, len(hops)):
-        text = tr("The route has {count} ECMP next hops; the trace shows one.", count=len(hops))
-        return worst.noting(last=[info_note("ecmp", text, count=len(hops))])
+        return worst.noting(last=[EcmpNote(len(hops))])
     why = ((worst.diagnosis.is_by_flows and worst.flows.reason) or worst.end.statement.title).rstrip(".")
-    title = tr(
-        "Arrives via only {arriving} of {count} ECMP next hops: {why}.",
-        arriving=arriving,
-        count=len(hops),
-        why=why,
-    )
     verdict = Effect.STOPS_SOME if worst.diagnosis.verdict in STOPPING else Effect.MAY_STOP
-    return worst.observing(ecmp=verdict_finding("next_hops", verdict, title))
+    return worst.observing(ecmp=Finding.of(UnequalNextHops(arriving, len(hops), why, verdict)))
 
 
 def _ecmp_members(trace: Trace) -> list[int]:
@@ -73,6 +82,14 @@ def trace_deciding_packet(result: Leg, trace: TraceLeg) -> Leg:
     return _second_packet_if_lost(result, trace)
 
 
+class LaterRequest(Note, frozen=True):
+    key = "later_request"
+    title = N_(
+        "OVN's own reply belongs to the connection of the request, so a later request of the same ping was traced "
+        "(conntrack est, then est,rpl)."
+    )
+
+
 def _later_echo_request(result: Leg, trace: TraceLeg) -> Leg:
     """Return the second request of a ping to OVN itself, if ACLs drop the reply to the first as a new connection."""
     plan = result.plan
@@ -80,11 +97,7 @@ def _later_echo_request(result: Leg, trace: TraceLeg) -> Leg:
     if not states:
         return result
     later = trace(replace(plan, packet=replace(plan.packet, ct=states), commands=result.commands))
-    text = tr(
-        "OVN's own reply belongs to the connection of the request, so a later request of the "
-        "same ping was traced (conntrack est, then est,rpl)."
-    )
-    return later.noting(first=[info_note("later_request", text)])
+    return later.noting(first=[LaterRequest()])
 
 
 def _learned_endpoint(result: Leg) -> str:
@@ -97,20 +110,34 @@ def _learned_endpoint(result: Leg) -> str:
     return read_or("", learned_endpoint, result.model, plan.source.node, plan.packet, result.flows.version)
 
 
+class AffinityNote(Note, frozen=True):
+    key = "affinity"
+    title = N_("Session affinity keeps this client on {endpoint}.")
+    not_in_facts = ("endpoint",)
+    endpoint: str
+
+
+class AffinitySelects(AffinityNote, frozen=True):
+    title = N_(
+        "Session affinity: the first packet only selects an endpoint. The path shown applies once {endpoint} is "
+        "selected."
+    )
+
+
+class StaleAffinity(Loss, frozen=True):
+    key = "affinity_stale"
+    title = N_("Session affinity keeps this client on {endpoint}, which OVN no longer selects.")
+    advice = N_("Repair that endpoint. The node keeps the choice until the client has been idle.")
+    endpoint: str
+
+
 def _to_learned_endpoint(result: Leg, endpoint: str, trace: TraceLeg) -> Leg:
     """Return the trace of a client that session affinity keeps on one endpoint."""
     owner = read_or(None, owner_of_address, result.model.cluster, host_of(endpoint))
     names = f"{endpoint} ({owner.key})" if owner else endpoint
-    text = tr("Session affinity keeps this client on {endpoint}.", endpoint=names)
-    note = info_note("affinity", text)
-    if endpoint not in result.service_endpoints:
-        text = tr(
-            "Session affinity keeps this client on {endpoint}, which OVN no longer selects.", endpoint=names
-        )
-        advice = tr("Repair that endpoint. The node keeps the choice until the client has been idle.")
-        note = verdict_finding("affinity_stale", Effect.STOPS, text, advice)
+    note = AffinityNote(names) if endpoint in result.service_endpoints else StaleAffinity(names)
     repeat = trace(_addressed_to(result, *split_port(endpoint)))
-    repeat = repeat.observing(affinity=note, is_affinity_repeat=True)
+    repeat = repeat.observing(affinity=Finding.of(note), is_affinity_repeat=True)
     return replace(repeat, balanced=(endpoint,))
 
 
@@ -133,16 +160,24 @@ def _retransmission(result: Leg, trace: TraceLeg) -> Leg:
     if not address or not port.isdecimal():
         return result
     repeat = trace(_addressed_to(result, address, port))
-    note = info_note(
-        "affinity",
-        tr(
-            "Session affinity: the first packet only selects an endpoint. The path shown applies once "
-            "{endpoint} is selected.",
-            endpoint=with_port(address, port),
-        ),
-    )
+    note = Finding.of(AffinitySelects(with_port(address, port)))
     repeat = repeat.observing(notes=(note, *repeat.observed.notes), is_affinity_repeat=True)
     return replace(repeat, balanced=result.service_endpoints)
+
+
+class SecondPacket(Fault, frozen=True):
+    key = "second_packet"
+    title = N_(
+        "The first packet arrives and the connection opens. The trace shows the second packet, which has the "
+        "endpoint's address before the ACLs."
+    )
+
+
+class OnlyFirstDatagram(SecondPacket, Note, frozen=True):
+    title = N_(
+        "A query of one packet works. Further packets from the same port are dropped: they have the endpoint's "
+        "address before the ACLs."
+    )
 
 
 def _second_packet_if_lost(result: Leg, trace: TraceLeg) -> Leg:
@@ -160,15 +195,5 @@ def _second_packet_if_lost(result: Leg, trace: TraceLeg) -> Leg:
     if second.diagnosis.verdict not in STOPPING:
         return result
     if plan.packet.protocol is Protocol.UDP:
-        text = tr(
-            "A query of one packet works. Further packets from the same port are dropped: they have the "
-            "endpoint's address before the ACLs."
-        )
-        return result.noting(last=[info_note(SECOND_PACKET, text)])
-    text = tr(
-        "The first packet arrives and the connection opens. The trace shows the second packet, "
-        "which has the endpoint's address before the ACLs."
-    )
-    return replace(
-        second.noting(first=[warning_note(SECOND_PACKET, text)]), balanced=result.service_endpoints
-    )
+        return result.noting(last=[OnlyFirstDatagram()])
+    return replace(second.noting(first=[SecondPacket()]), balanced=result.service_endpoints)

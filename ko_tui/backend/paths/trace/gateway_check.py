@@ -10,12 +10,12 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port, nics
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import ProviderNetwork, Subnet
 from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.releases import NEWEST_RELEASE
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.nodes.devices import missing_mappings
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.objects.subject import kubectl_command
@@ -32,11 +32,24 @@ from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.logs.messages import kube_ovn_message
-from ko_tui.texts.i18n import join, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
 _PING = regex(r"\bping\b|no packets received|canceled after")
 _TIMEOUT = regex(r"deadline exceeded|signal: killed")  # the runtime gives up before the check does
+
+
+class GatewaySilent(Fault, frozen=True):
+    key = SetupFailed.key  # type: ignore[for-output]
+    title = N_("kube-ovn-cni gets no reply from gateway {gateway}")
+    impact = N_("Its containers do not start.")
+    gateway: str
+    nic: str
+    evidence: str
+    advice: str
+    severity: Severity
+    owner: ObjectRef | None = None
 
 
 def failed_gateway_check(model: Model, pod: Pod, error: str) -> Finding | None:
@@ -56,7 +69,7 @@ def failed_gateway_check(model: Model, pod: Pod, error: str) -> Finding | None:
         if gateway in silent or not silent
     )
     failed = (step for step in steps if silent or step.severity is Severity.CRITICAL)
-    return next((replace(step, severity=Severity.CRITICAL) for step in failed), None)
+    return next((Finding.of(replace(step, severity=Severity.CRITICAL)) for step in failed), None)
 
 
 def _checked_gateways(model: Model, nic: Endpoint) -> list[str]:
@@ -77,7 +90,7 @@ class _GatewayCheck:
         self._nic = replace(nic, attached=())
         self._gateway = gateway
 
-    def trace(self, *, pings: bool) -> Finding:
+    def trace(self, *, pings: bool) -> GatewaySilent:
         cluster = self._model.cluster
         resolution = resolve_address(cluster, self._plan(UNKNOWN_MAC), self._gateway)
         if resolution.loss:
@@ -105,7 +118,7 @@ class _GatewayCheck:
             tr("Check the node: ko-tui why node/{node}", node=self._nic.node),
         )
 
-    def _port_problem(self) -> Finding | None:
+    def _port_problem(self) -> GatewaySilent | None:
         """Return a problem of the port that can take the reply elsewhere."""
         subject = Nic.of(self._nic)
         for problem in (*check_addresses(self._model, subject), *check_exists(self._model, subject)):
@@ -118,7 +131,7 @@ class _GatewayCheck:
         gateway = Endpoint("address", self._gateway, ips=(self._gateway,))
         return replace(plan_between(self._model.cluster, request, self._nic, gateway), ignores_bindings=True)
 
-    def _dropped(self, trace: Leg) -> Finding:
+    def _dropped(self, trace: Leg) -> GatewaySilent:
         cause = find_cause(trace.traced, self._model)
         advice = tr(
             "Allow {protocol} between the pod and {gateway}.",
@@ -127,9 +140,9 @@ class _GatewayCheck:
         )
         if cause is None or not cause.title:
             return self._failure(trace.flows.headline, self._check_subnet())
-        return replace(self._failure(describe_loss(trace, cause), advice), cause=cause.cause)
+        return self._failure(describe_loss(trace, cause), advice, cause.cause)
 
-    def _unanswered(self) -> Finding:
+    def _unanswered(self) -> GatewaySilent:
         nic = self._nic
         port = known_bindings(self._model).gateway(nic.lsp, f"{nic.vpc}-{nic.switch}")
         addresses = [address.partition("/")[0] for address in port.addresses] if port else []
@@ -146,7 +159,7 @@ class _GatewayCheck:
     def _check_subnet(self) -> str:
         return tr("Check the subnet: ko-tui why subnet {name}", name=self._nic.switch)
 
-    def _on_physical_network(self, localnet: str) -> Finding:
+    def _on_physical_network(self, localnet: str) -> GatewaySilent:
         model = self._model
         node = self._nic.node
         port = known_bindings(model).ports[localnet]
@@ -177,11 +190,8 @@ class _GatewayCheck:
         )
         return self._note(why, advice)
 
-    def _failure(self, why: str, advice: str) -> Finding:
-        title = tr("kube-ovn-cni gets no reply from gateway {gateway}", gateway=self._gateway)
-        effect = tr("Its containers do not start.")
-        facts = {"gateway": self._gateway, "nic": self._nic.key}
-        return untyped_finding(Severity.CRITICAL, SetupFailed.key, title, why, effect, advice, facts=facts)
+    def _failure(self, why: str, advice: str, owner: ObjectRef | None = None) -> GatewaySilent:
+        return GatewaySilent(self._gateway, self._nic.key, why, advice, Severity.CRITICAL, owner)
 
-    def _note(self, why: str, advice: str) -> Finding:
-        return replace(self._failure(why, advice), severity=Severity.INFO)
+    def _note(self, why: str, advice: str) -> GatewaySilent:
+        return GatewaySilent(self._gateway, self._nic.key, why, advice, Severity.INFO)

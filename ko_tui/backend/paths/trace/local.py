@@ -14,10 +14,10 @@ from ko_tui.backend.access.cluster.missed_reads import note_missed
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.ports import known_bindings, vip_of_port
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import check_port, known_names
-from ko_tui.backend.model.packet_findings import info_note, warning_note
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, load_simulator
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import (
@@ -25,7 +25,7 @@ from ko_tui.backend.paths.diagnosis.bindings import (
     stop_at_unbound_ports,
     stop_where_misrouted,
 )
-from ko_tui.backend.paths.diagnosis.model import TIE, undefined_path
+from ko_tui.backend.paths.diagnosis.doubts import EqualPriority
 from ko_tui.backend.paths.diagnosis.traced_packet import SETS_NEXT_HOP
 from ko_tui.backend.paths.trace.model import Leg, TraceFailedError, TracePlan
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
@@ -46,7 +46,7 @@ from ko_tui.ovn.simulate.random_choices import closest_simulation, strip_flow_li
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, simulate_in_network
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 
@@ -141,7 +141,7 @@ def simulate_verdict(
     )
     with SIMULATOR_LOCK:
         simulation = simulator.send(port.datapath, state_of(packet) | {"inport": port.tunnel_key}, options)
-        ties = [note for note in equal_priority_notes(simulator, simulation) if undefined_path([note])]
+        ties = [Finding.of(tie) for tie in equal_priorities(simulator, simulation) if tie.changes_path]
     trace = simulation.tree()
     model = current_model(cluster)
     _apply_bindings(plan, trace, model)
@@ -235,34 +235,40 @@ def check_simulation(simulation: Simulation) -> None:
         )
 
 
+class Corrected(Note, frozen=True):
+    """ovn-trace gives a different result than the nodes."""
+
+    key = "corrected"
+    by: str
+
+    @property
+    def title(self) -> str:
+        return text_for(f"note.network.{self.by}")
+
+
+class MissingAddressSet(Fault, frozen=True):
+    key = "missing_address_set"
+    title = N_("A rule has no effect, because its address set does not exist: {match}")
+    match: str
+
+
 def simulation_notes(simulator: Simulator, simulation: Simulation) -> list[Finding]:
     """Return notes on where ovn-trace differs, on rules without effect, and on flows of equal priority."""
-    notes = [
-        info_note("corrected", text_for(f"note.network.{key}"), by=key) for key in simulation.corrections[:1]
-    ]
-    for match in simulation.missing_sets:
-        text = tr("A rule has no effect, because its address set does not exist: {match}", match=match)
-        notes.append(warning_note("missing_address_set", text, match=match))
-    return [*notes, *equal_priority_notes(simulator, simulation)]
+    notes = (*map(Corrected, simulation.corrections[:1]), *map(MissingAddressSet, simulation.missing_sets))
+    return [*map(Finding.of, (*notes, *equal_priorities(simulator, simulation)))]
 
 
-def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Iterator[Finding]:
+def equal_priorities(simulator: Simulator, simulation: Simulation) -> Iterator[EqualPriority]:
     """Yield a note for each table where several flows match. Open vSwitch does not define which one it takes."""
     distinct = {(datapath.friendly, flows[0].uuid): flows for datapath, flows in simulation.ties}
     for (datapath, _), flows in distinct.items():
-        text = tr(
-            "{stage} of {datapath}: several flows of priority {priority} match, and each node may "
-            "choose a different one: {choices}.",
-            stage=flows[0].name,
-            datapath=datapath,
-            priority=flows[0].priority,
-            choices=text_for("join.list").join(map(_describe_choice, flows)),
-        )
         differs = simulator.ends_differ(simulation, flows)
         if differs or not any(flow.trivial for flow in flows):
-            routes = _routes_of_group(flows[0])
-            shared = {"routes": routes} if len(routes) > 1 else {}
-            yield warning_note(TIE, text, stage=flows[0].name, changes_path=differs, **shared)
+            first = flows[0]
+            choices = text_for("join.list").join(map(_describe_choice, flows))
+            routes = _routes_of_group(first)
+            shared = routes if len(routes) > 1 else []
+            yield EqualPriority(first.name, datapath, first.priority, choices, differs, shared)
 
 
 def _routes_of_group(member: CompiledFlow) -> list[str]:

@@ -13,12 +13,13 @@ from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.facts.services import load_balancer_backends
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.proxy import ProxiedService
-from ko_tui.backend.paths.diagnosis.model import Diagnosis, flow_notes
+from ko_tui.backend.paths.diagnosis.flow_notes import flow_notes
+from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.places import visit_places
 from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS, Observations, TracedPacket
 from ko_tui.backend.paths.hops import Hop, last_described, obstacle
@@ -135,6 +136,13 @@ class TracePlan(Struct, frozen=True):
         )
 
 
+class RequestWarning(Fault, frozen=True):
+    """The traced packet may not be the one that was meant."""
+
+    key = "request"
+    title: str
+
+
 class Leg(Struct, frozen=True, dict=True):
     """One packet from the port where it enters OVN to the one where it leaves.
 
@@ -166,7 +174,7 @@ class Leg(Struct, frozen=True, dict=True):
         **fields: Any,
     ) -> Leg:
         """Return the leg for the flows of a plan. ``notes`` are the engine's."""
-        warnings = (warning_note("request", text) for text in plan.warnings)
+        warnings = (Finding.of(RequestWarning(text)) for text in plan.warnings)
         observed = Observations((*warnings, *notes, *flow_notes(flows)))
         return cls(plan, _with_hairpin(plan, flows), observed, model, (), **fields).observing()
 
@@ -176,10 +184,12 @@ class Leg(Struct, frozen=True, dict=True):
         hops, notes = visit_places(self.plan.traced(self.flows, observed), self.model)
         return replace(self, observed=observed, hops=hops, notes=(*notes, *observed.notes))
 
-    def noting(self, *, first: Sequence[Finding] = (), last: Sequence[Finding] = ()) -> Leg:
+    def noting(self, *, first: Sequence[Fault] = (), last: Sequence[Fault] = ()) -> Leg:
         """Return the leg with further notes before and after its own."""
-        observed = replace(self.observed, notes=(*first, *self.observed.notes, *last))
-        return replace(self, observed=observed, notes=(*first, *self.notes, *last))
+        before = tuple(map(Finding.of, first))
+        after = tuple(map(Finding.of, last))
+        observed = replace(self.observed, notes=(*before, *self.observed.notes, *after))
+        return replace(self, observed=observed, notes=(*before, *self.notes, *after))
 
     @cached_property
     def traced(self) -> TracedPacket:

@@ -10,11 +10,10 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.model.packet_findings import info_note
+from ko_tui.backend.model.fault import Note
 from ko_tui.backend.model.simulator import southbound_is_cached
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import place_on_nodes
-from ko_tui.backend.paths.diagnosis.model import UNRESOLVED
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.diagnosis.wording import worded
 from ko_tui.backend.paths.hops import with_texts
@@ -26,7 +25,15 @@ from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.verdict import main_outcome
 from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
+
+
+class UnresolvedNextHop(Note, frozen=True):
+    key = "unresolved_next_hop"
+    title = N_("The router has not resolved next hop {hop}, which is assumed to reply to {protocol}.")
+    not_in_facts = ("hop", "protocol")
+    hop: str
+    protocol: str
 
 
 def past_physical_next_hop(leg: Leg, simulate: Callable[[TracePlan], Leg]) -> Leg:
@@ -44,14 +51,9 @@ def past_physical_next_hop(leg: Leg, simulate: Callable[[TracePlan], Leg]) -> Le
     _stages_after_wait(leg.traced, resumed.flows)
     resumed.flows.trace.text = leg.flows.trace.text
     hop = leg.traced.unresolved_hop
-    text = tr(
-        "The router has not resolved next hop {hop}, which is assumed to reply to {protocol}.",
-        hop=hop,
-        protocol=_protocol(hop),
-    )
     observed = replace(resumed.observed, assumed_hop=hop)
     resumed = replace(resumed, commands=leg.commands, engine=leg.engine, observed=observed)
-    return resumed.noting(first=[info_note(UNRESOLVED, text)])
+    return resumed.noting(first=[UnresolvedNextHop(hop, _protocol(hop))])
 
 
 def _waits(leg: Leg) -> bool:

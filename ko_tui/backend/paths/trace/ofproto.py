@@ -20,7 +20,7 @@ from ko_tui.backend.model.facts.switch_ports import BRIDGE, SwitchPort, SwitchPo
 from ko_tui.backend.model.flows.openflow import flows_by_cookie
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.bindings import nodes_passed
-from ko_tui.backend.paths.diagnosis.model import TIE
+from ko_tui.backend.paths.diagnosis.doubts import EqualPriority
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.ofproto_choice import hash_of_next_hop, packet_to_backend
 from ko_tui.backend.paths.trace.ofproto_comparison import compare_with_logical
@@ -341,7 +341,7 @@ def _with_names(cluster: Cluster, passes: Sequence[NodePass], logical: Explained
 
 def _compare(trace: DatapathTrace, result: Leg) -> DatapathTrace:
     logical = result.flows
-    tied = {note.facts["stage"] for note in result.observed.notes if note.key == TIE}
+    tied = {note.fault.stage for note in result.observed.notes if isinstance(note.fault, EqualPriority)}
     reasons = {outcome.reason for outcome in logical.outcomes}
     # A misrouted packet is lost, but the switch does send it out: to the node's port.
     verdict = Verdict.DELIVERED if Reason.MISROUTED in reasons or logical.arrives else logical.verdict

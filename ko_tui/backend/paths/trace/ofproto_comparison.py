@@ -8,15 +8,66 @@ from collections.abc import Collection, Hashable, Mapping, Sequence
 
 from msgspec.structs import replace
 
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, Fit, NodePass, TableLookup
 from ko_tui.ovn.explain.model import ExplainedStage, without_idle_tiers
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join, tr
 
 _CT_STATES = frozenset({"trk", "new", "est", "rel", "rpl", "inv"})
+
+
+class OpenFlowFault(Fault, frozen=True):
+    """``stage`` is an index into the logical trace."""
+
+    severity = Severity.CRITICAL
+    not_in_facts = ("node",)
+    node: str
+    stage: int
+
+    @property
+    def about(self) -> str:
+        return self.node
+
+
+class _Differs(OpenFlowFault, frozen=True):
+    title = N_("The node's OpenFlow differs from the SB database")
+    advice = N_(
+        "Run ko-tui status to see whether ovn-controller is connected and up to date there, and read its log. The "
+        "exact flows: ko-tui ofctl {node} dump-flows br-int table={table}"
+    )
+    table: int
+    evidence: str
+
+
+class Diverges(_Differs, frozen=True):
+    key = "openflow.diverges"
+
+
+class OtherFlow(_Differs, frozen=True):
+    key = "openflow.other_flow"
+
+
+class OtherEnd(_Differs, frozen=True):
+    key = "openflow.other_end"
+
+
+class NoTunnelNeighbour(OpenFlowFault, frozen=True):
+    key = "openflow.no_neighbour"
+    title = N_("The tunnel's next hop does not respond")
+    evidence = N_(
+        "Node {node} has no MAC address for the tunnel's next hop {no_neighbour}: its ARP requests are unanswered."
+    )
+    advice = N_(
+        "Check the other node and the network between the nodes. On the node: ovs-appctl tnl/neigh/show, and ping "
+        "the address."
+    )
+    no_neighbour: str
+
+    def facts(self) -> dict[str, object]:
+        return {"stage": self.stage, "next_hop": self.no_neighbour}
 
 
 def compare_with_logical(
@@ -39,9 +90,8 @@ def compare_with_logical(
         replace(node_pass, lookups=[walk.compare(node_pass, lookup) for lookup in node_pass.lookups])
         for node_pass in trace.passes
     ]
-    findings = list(walk.findings)
-    if finding := _compare_ends(walk, passes[-1], verdict, is_flooded=is_flooded, unbound=unbound):
-        findings.append(finding)
+    end = _compare_ends(walk, passes[-1], verdict, is_flooded=is_flooded, unbound=unbound)
+    findings = [Finding.of(fault) for fault in (*walk.faults, end) if fault]
     notes = list(trace.notes)
     if walk.lost_after_choice:
         notes.append(tr("The OpenFlow path could not be followed after backend selection."))
@@ -69,7 +119,7 @@ class _Walk:
         self, stages: Sequence[ExplainedStage], first_tables: Mapping[str, int], tied_stages: Collection[str]
     ) -> None:
         self.position = 0  # the index of the next stage
-        self.findings: list[Finding] = []
+        self.faults: list[Fault] = []
         self.diverged = False
         self.overran = False  # the nodes have more lookups than the logical trace has stages
         self.lost_after_choice = False
@@ -112,20 +162,6 @@ class _Walk:
             return self._advance(self._other_flow(node_pass.node, lookup, expected, is_printed=True))
         return self._other_stage(node_pass.node, lookup, expected)
 
-    def difference(self, key: str, evidence: str, node: str, table: int) -> Finding:
-        """Return the finding that a node's flows differ from the southbound database at the current stage."""
-        next_step = tr(
-            "Run ko-tui status to see whether ovn-controller is connected and up to date there, and "
-            "read its log. The exact flows: ko-tui ofctl {node} dump-flows br-int table={table}",
-            node=node,
-            table=table,
-        )
-        title = tr("The node's OpenFlow differs from the SB database")
-        facts = {"stage": self.stage_index, "table": table}
-        return untyped_finding(
-            Severity.CRITICAL, key, title, evidence, next_step=next_step, object=node, facts=facts
-        )
-
     def _advance(self, lookup: TableLookup) -> TableLookup:
         self.position += 1
         return replace(lookup, stage_index=self.position - 1)
@@ -145,7 +181,7 @@ class _Walk:
             )
             return lookup
         evidence = _describe_divergence(node, lookup, expected, self.matched)
-        self.findings.append(self.difference("openflow.diverges", evidence, node, lookup.rule.table))
+        self.faults.append(Diverges(node, self.stage_index, lookup.rule.table, evidence))
         why = tr("The logical trace is in {name} here.", name=expected.stage.name)
         return replace(lookup, fit="parts", stage_index=self.position, fit_reason=why)
 
@@ -187,7 +223,7 @@ class _Walk:
             priority=lookup.rule.priority,
             takes=takes,
         )
-        self.findings.append(self.difference("openflow.other_flow", evidence, node, lookup.rule.table))
+        self.faults.append(OtherFlow(node, self.stage_index, lookup.rule.table, evidence))
         return replace(
             lookup,
             fit="other-flow",
@@ -291,14 +327,14 @@ def _describe_lookup(lookup: TableLookup) -> str:
 
 def _compare_ends(
     walk: _Walk, last: NodePass, verdict: Verdict, *, is_flooded: bool, unbound: bool
-) -> Finding | None:
-    """Return a finding if the last pass ends differently from the logical trace."""
+) -> Fault | None:
+    """Return a fault if the last pass ends differently from the logical trace."""
     if walk.diverged:
         return None
     if walk.overran and not is_flooded:
         problem = tr("the logical trace ends, but node {node} continues", node=last.node)
     elif last.no_neighbour:
-        return _no_neighbour_finding(last, walk.stage_index)
+        return NoTunnelNeighbour(last.node, walk.stage_index, last.no_neighbour)
     elif unbound and last.end == "dropped":
         return None
     elif walk.remaining:
@@ -308,9 +344,7 @@ def _compare_ends(
     if not problem:
         return None
     evidence = tr("After {matched} stages, {problem}.", matched=walk.matched, problem=problem)
-    return walk.difference(
-        "openflow.other_end", evidence, last.node, last.lookups[-1].rule.table if last.lookups else 0
-    )
+    return OtherEnd(last.node, walk.stage_index, last.lookups[-1].rule.table if last.lookups else 0, evidence)
 
 
 def _describe_early_end(last: NodePass, next_stage: ExplainedStage) -> str:
@@ -350,26 +384,6 @@ def _describe_other_verdict(last: NodePass, verdict: Verdict) -> str:
             ends=last.end_text,
         )
     return ""
-
-
-def _no_neighbour_finding(last: NodePass, stage_index: int) -> Finding:
-    """Return that a userspace switch cannot resolve the next hop of its tunnel."""
-    return untyped_finding(
-        Severity.CRITICAL,
-        "openflow.no_neighbour",
-        tr("The tunnel's next hop does not respond"),
-        tr(
-            "Node {node} has no MAC address for the tunnel's next hop {no_neighbour}: its ARP requests are unanswered.",
-            node=last.node,
-            no_neighbour=last.no_neighbour,
-        ),
-        next_step=tr(
-            "Check the other node and the network between the nodes. On the node: ovs-appctl "
-            "tnl/neigh/show, and ping the address."
-        ),
-        object=last.node,
-        facts={"stage": stage_index, "next_hop": last.no_neighbour},
-    )
 
 
 def _summary(trace: DatapathTrace, *, is_flooded: bool, is_partial: bool) -> str:

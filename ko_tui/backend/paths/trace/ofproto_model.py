@@ -108,7 +108,7 @@ class DatapathTrace(Struct, frozen=True):
     agrees: bool | None = None  # None if nothing could be compared
     compared: int = field(default=0, name="stages_met")  # the logical stages that were reached
     stages: int = 0  # all stages of the logical trace
-    findings: Sequence[Finding] = ()  # the differences; the fact ``stage`` is an index into the logical trace
+    findings: Sequence[Finding] = ()  # the differences, each of an OpenFlowFault
     notes: Sequence[str] = ()
     commands: Sequence[CommandRun] = ()
     ended_at: float = 0.0  # by ``clock.now``

@@ -4,14 +4,14 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.model.fault import Note
 from ko_tui.backend.model.names.lookup import known_port
-from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.network.services.proxy import ProxiedService, endpoint_with_key
-from ko_tui.backend.paths.diagnosis.install_rules import PAST_PROXY, proxy_node
+from ko_tui.backend.paths.diagnosis.install_rules import proxy_node
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.backend.paths.trace.plan import plan_between
 from ko_tui.ovn.packet import split_port
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 
 
 def plan_to_endpoint(cluster: Cluster, plan: TracePlan, proxied: ProxiedService, endpoint: str) -> TracePlan:
@@ -24,6 +24,17 @@ def _dialled(plan: TracePlan, proxied: ProxiedService) -> Endpoint:
     """Return the Service, or the address of the node with its NodePort."""
     address = split_port(plan.dialled)[0]
     return Endpoint("address", address, ips=(address,)) if proxied.node else proxied.service
+
+
+class PastProxy(Note, frozen=True):
+    key = "past_proxy"
+    title = N_(
+        "OVN delivers the packet of {client} to node {node}, which forwards it from {address}. The trace starts there."
+    )
+    not_in_facts = ("client", "address")
+    client: str
+    node: str
+    address: str
 
 
 def trace_past_proxy(result: Leg, trace: TraceLeg) -> Leg | None:
@@ -51,12 +62,5 @@ def trace_past_proxy(result: Leg, trace: TraceLeg) -> Leg | None:
         dst_mac="",
     )
     from_node = plan_between(cluster, request, node, _dialled(plan, proxied))
-    text = tr(
-        "OVN delivers the packet of {client} to node {node}, which forwards it from {address}. The trace "
-        "starts there.",
-        client=proxied.client.display_key,
-        node=node.name,
-        address=from_node.packet.ip_src,
-    )
     second = trace(replace(from_node, request=plan.request, proxied=proxied))
-    return second.noting(last=[info_note(PAST_PROXY, text, node=node.name)])
+    return second.noting(last=[PastProxy(proxied.client.display_key, node.name, from_node.packet.ip_src)])

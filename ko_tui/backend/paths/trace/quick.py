@@ -9,10 +9,17 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.gateways.pods import GatewayPass
-from ko_tui.backend.paths.diagnosis.cause import UNNAMED_CAUSES, CauseDetail, find_cause
+from ko_tui.backend.paths.diagnosis.cause import CauseDetail, find_cause
+from ko_tui.backend.paths.diagnosis.deciding_rules import (
+    ClusterPolicyRule,
+    NetworkPolicyRule,
+    RemovedAcl,
+    RouteNotUsed,
+)
 from ko_tui.backend.paths.diagnosis.install_rules import proxy_node
+from ko_tui.backend.paths.diagnosis.kernel_rules import NicSends
+from ko_tui.backend.paths.faults import flow_reason
 from ko_tui.backend.paths.hops import with_texts
 from ko_tui.backend.paths.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.paths.trace.gateway import pass_gateway
@@ -21,9 +28,16 @@ from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.neighbour import past_physical_next_hop
 from ko_tui.backend.paths.trace.run import check_rows
 from ko_tui.ovn.effects import Effect
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.simulate.conntrack import Tracker
 from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.texts.i18n import join
+
+
+class _LostOnAttachment(NicSends, frozen=True):
+    """The flows lose a packet that the pod probably sends through another interface."""
+
+    not_in_facts = ("place", "address")
 
 
 class QuickTracer:
@@ -76,12 +90,9 @@ class QuickTracer:
         if cause is not None and cause.cause is not None:
             self.causes.append(cause)
         causes = (cause,) if cause and cause.title else ()
-        loss = untyped_replace(
-            leg.end.statement,
-            key=leg.diagnosis.reason_key,
-            title=describe_loss(leg, *causes),
-            cause=cause and cause.cause,
-        )
+        loss = replace(leg.end.statement, title=describe_loss(leg, *causes), cause=cause and cause.cause)
+        if isinstance(route := leg.diagnosis.reason.fault, NicSends):
+            loss = replace(loss, fault=_LostOnAttachment(route.place, route.address, loss.verdict))
         return replace(leg, hops=with_texts(leg.hops, leg.end, finding=loss, causes=causes))
 
 
@@ -96,8 +107,9 @@ def describe_loss(result: Leg, cause: Finding | None = None) -> str:
     flows = result.flows
     if cause is None:
         return flows.reason[:1].upper() + flows.reason[1:] or flows.headline
-    if result.diagnosis.reason_key == "resolve":  # the cause only adds where the next hop comes from
-        return join(" ", (flows.headline, cause.title))
-    if cause.key in UNNAMED_CAUSES and cause.cause is not None:
+    if flow_reason(result.diagnosis.reason) is Reason.RESOLVE:
+        return join(" ", (flows.headline, cause.title))  # the cause only adds where the next hop comes from
+    lacks_name = isinstance(cause.fault, NetworkPolicyRule | ClusterPolicyRule | RouteNotUsed | RemovedAcl)
+    if lacks_name and cause.cause is not None:
         return f"{cause.cause.kind} {cause.cause.path}: {cause.title}"
     return cause.title

@@ -76,7 +76,7 @@ def check_rows(leg: Leg, explain: Callable[[Leg], Leg] = lambda leg: leg) -> Leg
     return replace(
         leg,
         hops=(doubt, *leg.hops),
-        notes=tuple(note for note in leg.notes if note.key != doubt.statement.key),
+        notes=tuple(note for note in leg.notes if note.fault.category != doubt.statement.fault.category),
     )
 
 

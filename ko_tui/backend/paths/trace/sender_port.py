@@ -17,7 +17,7 @@ class NoSenderPortError(NotTraceableError):
     """A running pod has no logical port, so none of its packets arrive."""
 
     title = N_("No logical port")
-    reason = Missing.key
+    reason = Missing.key  # type: ignore[for-output]
     exit_code = 1
 
 

@@ -4,13 +4,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ko_tui.backend.access.cluster.connection import Cluster
-from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import info_note
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.simulator import SIMULATOR_LOCK, is_followed, load_simulator, simulator_age
 from ko_tui.ovn.simulate.simulator import Simulator
-from ko_tui.texts.i18n import tr
-
-COPY_NOTE = "southbound_copy"
+from ko_tui.texts.i18n import N_
 
 
 @contextmanager
@@ -21,7 +18,23 @@ def lock_simulator(cluster: Cluster) -> Iterator[Simulator]:
         yield simulator
 
 
-def copy_notes(cluster: Cluster, why: str = "") -> list[Finding]:
+class CopyNote(Note, frozen=True):
+    key = "southbound_copy"
+    title = N_("Traced by ko-tui on a copy of the SB database from {age:.0f} s ago.")
+    not_in_facts = ("age", "why")
+    age: float
+    why: str
+
+
+class _LiveCopy(CopyNote, frozen=True):
+    title = N_("Traced by ko-tui on a live copy of the SB database.")
+
+
+class _InPlaceOfOvnTrace(CopyNote, frozen=True):
+    title = N_("Traced by ko-tui on a copy of the SB database. {why} To run it: --engine ovn-trace")
+
+
+def copy_notes(cluster: Cluster, why: str = "") -> list[Fault]:
     """Return notes on the copy of a live cluster, with its age.
 
     ``why`` is the reason why ovn-trace was not run, if ko-tui has decided that.
@@ -30,11 +43,5 @@ def copy_notes(cluster: Cluster, why: str = "") -> list[Finding]:
     if age is None or not cluster.live:
         return []
     if why:
-        text = tr(
-            "Traced by ko-tui on a copy of the SB database. {why} To run it: --engine ovn-trace", why=why
-        )
-    elif is_followed(cluster):
-        text = tr("Traced by ko-tui on a live copy of the SB database.")
-    else:
-        text = tr("Traced by ko-tui on a copy of the SB database from {age:.0f} s ago.", age=age)
-    return [info_note(COPY_NOTE, text)]
+        return [_InPlaceOfOvnTrace(age, why)]
+    return [(_LiveCopy if is_followed(cluster) else CopyNote)(age, why)]

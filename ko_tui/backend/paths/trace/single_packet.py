@@ -7,8 +7,9 @@ from ko_tui.backend.access.cluster.tool_errors import refused_by_follower
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.ports import known_bindings
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import warning_note
 from ko_tui.backend.model.simulator import reload_simulator, update_bindings, update_simulator
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.trace.engine import propose_engine
@@ -20,10 +21,25 @@ from ko_tui.backend.paths.trace.simulator_cache import copy_notes
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.simulate.conntrack import Tracker
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 
-NO_QUORUM = "no_quorum"  # the key of the note that the simulator ran in place of ovn-trace
+
+class OldOvnTrace(Fault, frozen=True):
+    key = "old_ovn_trace"
+    title = N_("ovn-trace is older than the database, so ko-tui traced the packet.")
+
+
+class TracedWithoutQuorum(Fault, frozen=True):
+    key = "no_quorum"
+    title = N_("The remaining server has lost quorum and rejects ovn-trace, so ko-tui traced on its data.")
+
+
+class UncheckedTrace(Fault, frozen=True):
+    key = "not_checked"
+    title = N_("The result of ovn-trace may be wrong for this packet. {why}")
+    not_in_facts = ("why",)
+    why: str
 
 
 def trace_packet(
@@ -73,14 +89,12 @@ def _trace_in_cluster(
     if simulated is None and parse(real.run.stderr).tool_is_too_old:
         if copy_error is not None:
             raise copy_error
-        text = tr("ovn-trace is older than the database, so ko-tui traced the packet.")
-        return _simulate(cluster, plan, cancel).noting(last=[warning_note("old_ovn_trace", text)])
+        return _simulate(cluster, plan, cancel).noting(last=[OldOvnTrace()])
     return _with_run(simulated or _explain_output(real, model, cancel, copy_error), real, started)
 
 
 def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel | None) -> Leg:
-    text = tr("The remaining server has lost quorum and rejects ovn-trace, so ko-tui traced on its data.")
-    return _simulate(cluster, plan, cancel).noting(last=[warning_note(NO_QUORUM, text)])
+    return _simulate(cluster, plan, cancel).noting(last=[TracedWithoutQuorum()])
 
 
 def _explain_output(
@@ -96,9 +110,7 @@ def _explain_output(
         if simulated := simulate_like_ovn_trace(cluster, plan, lambda: real.run.stdout, model, cancel):
             return simulated
     why = copy_error.what if copy_error else tr("A trace on the SB copy gave a different result.")
-    note = warning_note(
-        "not_checked", tr("The result of ovn-trace may be wrong for this packet. {why}", why=why)
-    )
+    note = Finding.of(UncheckedTrace(why))
     return Leg.of(plan, explain_flows(plan, trace, model, backend=plan.lb_dst), model, [note])
 
 

@@ -269,7 +269,7 @@ def test_a_lost_reply_names_the_missing_row() -> None:
 def test_a_source_route_to_the_router_itself_is_not_blamed(shared: ChangedCluster) -> None:
     request = replace(parse_line("tenant-b/b1 198.51.100.7 icmp"), ct=("est,rpl",) * 4)
     diagnosis = trace_request(shared.session, request).diagnosis
-    assert diagnosis.next_steps[0].key == "field"
+    assert diagnosis.next_steps[0].finding.key == "field"
     assert "198.51.100.7" in diagnosis.causes[0].title
 
 

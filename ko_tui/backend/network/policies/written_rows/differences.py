@@ -7,10 +7,10 @@ from ko_tui.backend.access.objects import HasMetadata
 from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import SKIPS_POLICY
 from ko_tui.backend.model.path import AclPassage, PacketPath
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.traits import Trait
 from ko_tui.backend.network.difference import Difference, last_change
 from ko_tui.backend.network.policies.rows import ACL_ACTIONS, LOGGED_ACTIONS_ANNOTATION
 from ko_tui.ovn.addresses import in_networks
@@ -127,6 +127,7 @@ class PolicyDifference(Difference, frozen=True, kw_only=True):
 class AffectedConnection(Fault, frozen=True):
     """A connection meets a ``difference``, whose key it has."""
 
+    traits = Trait.SKIPS_POLICY
     difference: PolicyDifference
 
     @property
@@ -149,7 +150,7 @@ class AffectedConnection(Fault, frozen=True):
         return self.difference.owner
 
     def facts(self) -> dict[str, object]:
-        return {SKIPS_POLICY: True, "table": self.difference.table}
+        return {"skips_policy": True, "table": self.difference.table}
 
 
 class NotInForce(PolicyDifference, frozen=True):

@@ -1,0 +1,106 @@
+"""The base classes for the faults of a packet, and the faults that any part of a path can have."""
+
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.reason import Reason
+from ko_tui.texts.catalog import read_texts
+from ko_tui.texts.i18n import N_, Phrase, tr
+
+SEE_STATUS = N_("See ko-tui status.")
+
+
+class Loss(Fault, frozen=True):
+    packet_effect = Effect.STOPS
+
+
+class PossibleLoss(Fault, frozen=True):
+    packet_effect = Effect.MAY_STOP
+
+
+class Exit(Fault, frozen=True):
+    packet_effect = Effect.LEAVES
+
+
+class Cause(Fault, frozen=True):
+    """Explains a loss, and decides nothing. Its fields are not facts."""
+
+    severity = Severity.CRITICAL
+
+    def facts(self) -> dict[str, object]:
+        return {}
+
+
+class Composed(Fault, frozen=True):
+    """Its title or advice is a finished text. The values in that are facts too."""
+
+    def facts(self) -> dict[str, object]:
+        texts = (text for text in (self.advice, self.title) if isinstance(text, Phrase) and not text.context)
+        return {name: value for text in texts for name, value in text.named_values.items()} | super().facts()
+
+
+class FlowEnd(Fault, frozen=True):
+    """The logical flows end a packet: they deliver it, drop it, or reply."""
+
+    not_in_facts = ("reason",)
+    key_titles = tuple(
+        (key, read_texts("ovn/outcomes").get(key, key))
+        for key in (each.value or "no_outcome" for each in Reason)
+    )
+    reason: Reason
+    title: str
+    packet_effect: Effect
+
+    @property
+    def key(self) -> str:
+        return self.reason.value or "no_outcome"
+
+
+def flow_reason(finding: Finding) -> Reason:
+    """Return why the logical flows end a packet, if that is what a finding states."""
+    return finding.fault.reason if isinstance(finding.fault, FlowEnd) else Reason.NONE
+
+
+class PathUnread(Fault, frozen=True):
+    """A part of the path could not be read. Each variant has this key."""
+
+    key = "path_unread"
+    packet_effect = Effect.NOT_READ
+
+
+class HopRow(Fault, frozen=True):
+    """What the row of a hop states."""
+
+    key_titles = tuple((part.value, "{name}: {text}") for part in Part)
+    part: Part
+    place: str
+    statement: str
+    effect: Effect
+
+    @property
+    def key(self) -> str:
+        return self.part.value
+
+    @property
+    def title(self) -> str:
+        return tr("{name}: {text}", name=self.place, text=self.statement)
+
+    @property
+    def packet_effect(self) -> Effect:
+        return self.effect
+
+    def facts(self) -> dict[str, object]:
+        return {"name": self.place, "text": self.statement, "place": self.place}
+
+
+class UnreadRow(PathUnread, HopRow, frozen=True):
+    key_titles = ()
+
+
+class PhysicalRoute(HopRow, frozen=True):
+    """The path depends on a router outside of the cluster."""
+
+    key = "physical_route"
+    key_titles = ()
+    title: str
