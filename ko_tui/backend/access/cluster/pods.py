@@ -2,7 +2,6 @@
 
 import shlex
 from collections.abc import Sequence
-lazy import difflib
 
 from ko_tui.backend.access.kinds.containers import ContainerStatus
 from ko_tui.backend.access.kinds.pods import Pod
@@ -20,6 +19,7 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.errors import ClusterError
 from ko_tui.texts.i18n import N_, plural, tr, tr_in
+from ko_tui.util import suggestions
 
 # Values of the label "app".
 CENTRAL = "ovn-central"
@@ -231,7 +231,7 @@ def _not_ready(pods: Sequence[Pod], node: str, daemon: str) -> ComponentNotFound
 def _no_pod_on_node(pods: Sequence[KubeObject], node: str, daemon: str) -> ComponentNotFoundError:
     """Return the error for a node without a pod. It suggests other nodes, those with a similar name first."""
     others = sorted({Pod(pod).node for pod in pods} - {""})
-    similar = difflib.get_close_matches(node, others, MAX_SUGGESTED_NODES, 0.6)
+    similar = suggestions.similar(node, others, MAX_SUGGESTED_NODES, 0.6)
     others.sort(key=lambda other: (node not in other, other not in similar))
     suggested = ", ".join(others[:MAX_SUGGESTED_NODES])
     if not others:
