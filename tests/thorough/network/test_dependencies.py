@@ -120,7 +120,10 @@ def test_a_lost_node_is_above_all_that_stops_with_it(cluster: ChangedCluster) ->
 def test_a_new_problem_is_above_an_old_one(cluster: ChangedCluster, seconds: float, is_new: bool) -> None:
     edit(cluster, "Vpc", "ovn-cluster", seconds)  # it has the policy route that cuts off the DNS of web-0
     first, second = [each for each in status(cluster) if not is_consequence(each)]
-    assert (first.key in first.facts) == ("unreachable.dns" if is_new else "port.unbound", is_new)
+    assert (first.key, "new_since" in first.facts) == (
+        "unreachable.dns" if is_new else "port.unbound",
+        is_new,
+    )
     assert "new_since" not in second.facts
 
 

@@ -14,7 +14,7 @@ def _key_of(entry: str) -> str:
     return SHARED_KEYS.get(entry, f"follow.{entry}")
 
 
-class Cause(Fault, frozen=True):
+class LossCause(Fault, frozen=True):
     """An ``entry`` of texts/follow.toml, with the ``values`` that fill its texts."""
 
     key_titles = tuple((_key_of(entry), texts["why"]) for entry, texts in read_texts("follow").items())

@@ -7,7 +7,7 @@ from typing import Literal
 from msgspec import Struct, field
 from msgspec.structs import asdict, replace
 
-from ko_tui.backend.commands.follow.faults import Cause, FailedRead
+from ko_tui.backend.commands.follow.faults import FailedRead, LossCause
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.finding import Detail, Finding, unread
 from ko_tui.backend.model.packets.decode import DecodedPacket, IcmpHeader, PacketId
@@ -348,7 +348,7 @@ class LastSeen(Detail, frozen=True):
 
 def cause(key: str, /, **facts: object) -> Finding:
     """Return the finding whose texts are ``key`` in texts/follow.toml. ``facts`` fill them."""
-    return Finding.of(Cause(key, facts))
+    return Finding.of(LossCause(key, facts))
 
 
 def doubt(key: str, /, **facts: object) -> Finding:

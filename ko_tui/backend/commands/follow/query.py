@@ -33,12 +33,13 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_whole_path, untraced
+from ko_tui.backend.paths.faults import Composed
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.plan import make_plan, prepare_trace
 from ko_tui.backend.paths.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.ovn.effects import Effect
-from ko_tui.texts.i18n import N_, Phrase, tr
+from ko_tui.texts.i18n import N_, tr
 
 _MAX_SECONDS = 300
 
@@ -50,17 +51,12 @@ class Refused(Fault, frozen=True):
     target: str
 
 
-class NoOutcome(Fault, frozen=True):
+class NoOutcome(Composed, frozen=True):
     """The trace has failed with the error in its ``title``."""
 
     key = "no_outcome"
     packet_effect = Effect.MAY_STOP
     title: str
-
-    def facts(self) -> dict[str, object]:
-        return (
-            dict(self.title.named_values) if isinstance(self.title, Phrase) and not self.title.context else {}
-        )
 
 
 class PathCounts(Struct, frozen=True):

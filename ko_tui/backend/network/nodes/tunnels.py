@@ -29,6 +29,7 @@ from ko_tui.ovn.addresses import parse_address
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, tr
 
+MTU_KEY = "mtu.ovn0"  # also of the passed check in ``tuning``
 FLOW_BASED = "flow"  # the remote_ip of a tunnel that takes its destination from each packet
 
 
@@ -190,7 +191,7 @@ class NoRoute(PeerProblem, frozen=True):
 
 
 class SmallMtu(Problem, frozen=True):
-    key = "mtu.ovn0"
+    key = MTU_KEY
     title = N_("The MTU of {nic} on node {node} is too small for tunnels")
     many = N_("The MTU of {count} nodes is too small for tunnels")
     evidence = N_("{inner} over {nic} with {outer}")

@@ -21,7 +21,7 @@ from ko_tui.backend.model.finding import Finding, Report, quiet, unread
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.nodes.subject import NodeSubject
-from ko_tui.backend.network.nodes.tunnels import SmallMtu
+from ko_tui.backend.network.nodes.tunnels import MTU_KEY, SmallMtu
 from ko_tui.errors import UsageError
 from ko_tui.texts.i18n import N_, for_shell, tr
 from ko_tui.util.regex import regex
@@ -238,7 +238,7 @@ def _offloads(output: str, nic: str, node: str) -> list[Finding]:
 
 
 class TunnelMtu(NodeCheck, frozen=True):
-    key = "mtu.ovn0"
+    key = MTU_KEY
     title = N_("MTU of ovn0")
     evidence = N_("{inner} over {nic} with {outer}")
     inner: int

@@ -12,7 +12,13 @@ from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.network.objects.subject import describe_holder
 from ko_tui.backend.network.subnets.claims import holders_of
 from ko_tui.backend.network.subnets.ip_objects import is_kept_for_owner
-from ko_tui.backend.network.subnets.refusals.subject import CONFLICT, NO_ADDRESS, OUT_OF_RANGE, Refusal
+from ko_tui.backend.network.subnets.refusals.subject import (
+    CONFLICT,
+    NO_ADDRESS,
+    OUT_OF_RANGE,
+    POOL_KEY,
+    Refusal,
+)
 from ko_tui.ovn.addresses import in_networks, is_plain_address, parse_networks, split_addresses
 from ko_tui.texts.i18n import N_, join, tr
 
@@ -78,7 +84,7 @@ class ListUnavailable(Refusal, frozen=True):
     advice = N_(
         "Add a free address of the subnet to the list. A rolling update needs more addresses than replicas."
     )
-    key = "pod.pool"
+    key = POOL_KEY
     errors = (NO_ADDRESS,)
     why: str
     annotation: str
@@ -88,7 +94,7 @@ class ListTooShort(Refusal, frozen=True):
     title = N_("The annotation {annotation} has no address for this replica")
     evidence = N_("addresses listed: {listed}")
     advice = N_("List one address for each replica of the StatefulSet.")
-    key = "pod.pool"
+    key = POOL_KEY
     errors = (NO_ADDRESS,)
     listed: int
     annotation: str

@@ -15,6 +15,7 @@ from ko_tui.backend.network.subnets.refusals.subject import (
     CONFLICT,
     NO_ADDRESS,
     OUT_OF_RANGE,
+    POOL_KEY,
     Refusal,
     find_named,
     requested,
@@ -24,7 +25,7 @@ from ko_tui.texts.i18n import N_, join, tr
 
 
 class FullPool(Refusal, frozen=True):
-    key = "pod.pool"
+    key = POOL_KEY
     title = N_("IPPool {name} has no free addresses")
     advice = N_("Add addresses to its spec.ips. A dual-stack subnet needs both IPv4 and IPv6 addresses.")
     errors: ClassVar[tuple[str, ...]] = (NO_ADDRESS, CONFLICT)
@@ -56,7 +57,7 @@ class PoolLacksFamily(FullPool, frozen=True):
 
 
 class NoPoolInSubnet(Refusal, frozen=True):
-    key = "pod.pool"
+    key = POOL_KEY
     title = N_("Namespace {namespace} is bound to IPPools, but to none of Subnet {subnets}")
     evidence = N_("its pools: {pools_with_subnets}")
     advice = N_("Add the namespace to spec.namespaces of an IPPool of {subnets}.")
@@ -73,7 +74,7 @@ class ForeignPool(Refusal, frozen=True):
         "Recreate the pod with a pool of {subnet} in its ip_pool annotation, or with {holder} in its "
         "logical_switch annotation ({interrupts_pod})."
     )
-    key = "pod.pool"
+    key = POOL_KEY
     evidence = "{pods}"
     errors = (NO_ADDRESS, CONFLICT, OUT_OF_RANGE)
     name: str

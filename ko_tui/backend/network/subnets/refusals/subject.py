@@ -31,6 +31,8 @@ NO_ADDRESS = "NoAvailableAddress"
 CONFLICT = "AddressConflict"
 OUT_OF_RANGE = "AddressOutOfRange"
 
+POOL_KEY = "pod.pool"  # of the refusals by an IPPool, or by a list of addresses
+
 
 class PendingPod(ObjectSubject, frozen=True):
     """A pod that should have an address by now."""
