@@ -26,7 +26,6 @@ FOLDER = Path(__file__).parents[2] / "fixtures" / "features"
             "endpoints",
         ),  # its lookup is not recorded
         ("features", "phys/u2 198.51.100.10 tcp 8080", Outcome.ALLOWED, "leaves"),
-        ("features", "phys/u1 10.96.0.1 tcp 443", Outcome.ALLOWED, "leaves"),
     ],
 )
 def test_a_working_connection_passes(name: str, line: str, outcome: Outcome, key: str) -> None:
@@ -34,6 +33,12 @@ def test_a_working_connection_passes(name: str, line: str, outcome: Outcome, key
         report = TraceQuery(tuple(line.split())).run(cluster)
     assert report.outcome is outcome
     assert key in {finding.key for finding in report.findings}
+
+
+def test_a_working_connection_that_returns_over_a_physical_router_is_not_checked() -> None:
+    with closing(open_session(SessionOptions(snapshot=str(FOLDER / "features.kosnap")))) as cluster:
+        report = TraceQuery(("phys/u1", "10.96.0.1", "tcp", "443")).run(cluster)
+    assert (report.outcome, report.findings[0].key) == (Outcome.NOT_CHECKED, "physical_route")
 
 
 def test_an_eip_needs_an_interface_in_its_subnet() -> None:
