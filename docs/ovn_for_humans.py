@@ -8,8 +8,8 @@ from ko_tui.ovn.explain.catalogue import meaning_of, purpose_parts, section_text
 from ko_tui.ovn.explain.demo_flows import demo_survey
 from ko_tui.ovn.explain.derived_terms import register_users
 from ko_tui.ovn.explain.priorities import ACL_PURPOSES, POLICY_PURPOSES
-from ko_tui.ovn.explain.registers import RegisterField, all_fields
-from ko_tui.ovn.explain.releases import Release, releases
+from ko_tui.ovn.layout.registers import RegisterField, all_fields
+from ko_tui.ovn.layout.releases import Release, releases
 from ko_tui.ovn.versions import KNOWN
 from ko_tui.texts.catalog import read_texts
 

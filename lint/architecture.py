@@ -28,6 +28,15 @@ REAL_TIME = (
     "commands/ko/tcpdump/",
 )
 
+# In any spelling, also in a pattern: reg0 to reg9, and a table other than the first. reg1[45] is reg14 or reg15.
+NUMBERED = re.compile(r"(?i)reg\d(?!\d|\[(?:45|123)\])|\btable=[1-9](?!55\b)|resubmit\\?\(,[1-9]")
+NUMBERS_WITHOUT_MEANING = (
+    "command_list.py",  # examples
+    "ovn/explain/openflow/explain.py",  # a flow of Open vSwitch itself
+    "ovn/simulate/packet_state.py",  # how the simulator stores all registers
+)
+HELP_TEXTS = ("tr", "N_", "argument", "option")
+
 
 def unknown_names(text: str) -> Iterator[str]:
     """Yield a message for each path or dotted name in docs/architecture.md that does not exist."""
@@ -119,6 +128,30 @@ def own_clocks(package: Path) -> Iterator[str]:
             yield f"{path} reads the time or sleeps. Use ko_tui.util.clock, which tests can stop."
 
 
+def fixed_numbers(package: Path) -> Iterator[str]:
+    """Yield a message for each register of ovn-northd, and each number of a table, outside of texts for people."""
+    for path in sorted(package.rglob("*.py")):
+        if path.relative_to(package).as_posix() not in NUMBERS_WITHOUT_MEANING:
+            for line in _fixed_numbers(ast.parse(path.read_text())):
+                yield f"{path}:{line} has the number of a register or table. Look it up in ko_tui.ovn.layout."
+
+
+def _fixed_numbers(node: ast.AST) -> Iterator[int]:
+    match node:
+        case ast.Expr(ast.Constant()):  # a docstring
+            return
+        case ast.Call(ast.Name(function)) if function in HELP_TEXTS:
+            return
+        case ast.Constant(str(text)) if NUMBERED.search(text):
+            yield node.lineno
+        case ast.Compare(ast.Name("table") | ast.Attribute(attr="table"), _, [ast.Constant(int(number))]) if (
+            number
+        ):
+            yield node.lineno
+    for child in ast.iter_child_nodes(node):
+        yield from _fixed_numbers(child)
+
+
 def import_cycles() -> Iterator[str]:
     """Yield a message for a cycle. Lazy imports count too."""
     graph = grimp.build_graph("ko_tui", cache_dir=None)
@@ -139,6 +172,7 @@ if __name__ == "__main__":
         *misplaced_imports(PACKAGE),
         *eager_fields(PACKAGE),
         *own_clocks(PACKAGE),
+        *fixed_numbers(PACKAGE),
         *import_cycles(),
     ]
     sys.exit("\n".join(found) or 0)

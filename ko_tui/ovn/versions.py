@@ -5,6 +5,7 @@ Source: Kube-OVN release images (1.10 and 1.11 ship OVN 22.03, 1.12 ships 22.12,
 """
 
 import re
+from collections.abc import Iterable
 from typing import Literal, get_args
 
 OvnVersion = Literal["22.03", "22.12", "23.03", "24.03", "25.03", "26.03", "26.09"]
@@ -31,3 +32,12 @@ def is_within(version: OvnVersion, releases: str) -> bool:
     """Return whether a range such as ``22.03-24.03``, ``24.03-`` or ``25.03`` includes a release; "" is all."""
     bounds = releases.split("-")
     return bounds[0] <= version <= (bounds[-1] or version)
+
+
+def value_in(version: OvnVersion, positions: Iterable[str]) -> str:
+    """Return the value of a release among some that are written as ``VALUE@RANGE``; "" if it has none."""
+    for position in positions:
+        value, _, releases = position.partition("@")
+        if is_within(version, releases):
+            return value
+    return ""

@@ -9,7 +9,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.flows import openflow as node_flows
 from ko_tui.backend.model.flows.openflow_tables import stage_of
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.explain.openflow.tables import table_keys
+from ko_tui.ovn.layout.openflow_tables import table_keys
 from tests.lab.sessions import opened_session
 from tests.support.lab.places import until
 from tests.support.lab.release import RELEASE

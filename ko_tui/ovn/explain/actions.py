@@ -10,7 +10,6 @@ from functools import lru_cache
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.match import MatchContext, describe_operand, describe_port, owner_suffix
 from ko_tui.ovn.explain.model import Sentence
-from ko_tui.ovn.explain.releases import pipeline_of, stage_at
 from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.explain.wording import capitalize, join_list
 from ko_tui.ovn.language.action_forms import ALL_FORMS
@@ -18,6 +17,7 @@ from ko_tui.ovn.language.action_parser import parse
 from ko_tui.ovn.language.actions import Action, ActionCall, Assign, Exchange, Next, ResultCall
 from ko_tui.ovn.language.arguments import LbBackend
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant, Value
+from ko_tui.ovn.layout.releases import pipeline_of, stage_at
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.texts.catalog import find_text, has_text, text_for
 from ko_tui.texts.i18n import tr

@@ -4,8 +4,8 @@ from collections.abc import Iterable
 from fnmatch import fnmatchcase
 
 from ko_tui.ovn.explain.catalogue import meaning_of, read_data
-from ko_tui.ovn.explain.registers import all_fields
-from ko_tui.ovn.explain.releases import stage_position
+from ko_tui.ovn.layout.registers import all_fields
+from ko_tui.ovn.layout.releases import stage_position
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.texts.catalog import read_texts
 

@@ -12,10 +12,11 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
 from ko_tui.ovn.explain.trace.symbolic_packet import register_bits
+from ko_tui.ovn.layout.register_layout import register_layout
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.regex import regex
 
 OUTPORT = "outport"
-_ACL_TIER = "reg8[30..31]"
 _NAME = r"(?:x{0,2}reg\d+(?:\[[\d.]+\])?|flags(?:\.\w+|\[[\d.]+\])|outport)"
 _REGISTER = regex(rf"(?<![\w.$@]){_NAME}(?![\w.\[])")
 _ASSIGNED = regex(rf"{_NAME} = ")
@@ -31,14 +32,16 @@ def is_register(name: str) -> bool:
 
 
 @lru_cache(maxsize=4096)
-def registers_read(match: str, actions: tuple[str, ...]) -> tuple[str, ...]:
+def registers_read(match: str, actions: tuple[str, ...], version: OvnVersion = DEFAULT) -> tuple[str, ...]:
     """Return the registers that a flow tests in its match or takes a value from, in written order.
 
     The tier of ACLs comes last: every ACL tests it, so it explains the least.
     """
     texts = [_STRING.sub("", text) for text in (match, *actions)]
     operands = _ASSIGNED.sub("", " ".join(texts))
-    return tuple(sorted(dict.fromkeys(_REGISTER.findall(operands)), key=lambda name: name == _ACL_TIER))
+    return tuple(
+        sorted(dict.fromkeys(_REGISTER.findall(operands)), key=register_layout(version).acl_tier.__eq__)
+    )
 
 
 def names_read(match: str, actions: tuple[str, ...] = ()) -> list[str]:

@@ -8,7 +8,7 @@ from msgspec.structs import astuple
 
 from ko_tui.ovn.demo import DEMO
 from ko_tui.ovn.explain.flow_survey import FlowSurvey
-from ko_tui.ovn.explain.releases import infer_version
+from ko_tui.ovn.layout.releases import infer_version
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.util.data_files import load_cached

@@ -8,10 +8,10 @@ from msgspec.structs import asdict, replace
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.glossary import Term, table_place
 from ko_tui.ovn.explain.register_map import RegisterUse, name_order
-from ko_tui.ovn.explain.registers import RegisterField
 from ko_tui.ovn.explain.table_use import TableRef, TableUse
 from ko_tui.ovn.explain.trace.symbolic_packet import register_bits
 from ko_tui.ovn.language import symbols
+from ko_tui.ovn.layout.registers import RegisterField
 from ko_tui.texts.i18n import join, tr
 
 

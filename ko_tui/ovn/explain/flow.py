@@ -11,11 +11,11 @@ from ko_tui.ovn.explain.match import MatchContext, match_objects, match_sentence
 from ko_tui.ovn.explain.model import ExplainedFlow, RegisterValue
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import purpose_of
-from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.trace.stage import register_value
 from ko_tui.ovn.language.actions import Assign, ResultCall, walk
 from ko_tui.ovn.language.match import Expression, fields
 from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.layout.releases import infer_version
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.i18n import tr
@@ -31,7 +31,7 @@ def explain_flow(
     names: ObjectNames | None = None,
 ) -> ExplainedFlow:
     """Explain a logical flow: its table, match, actions and the registers that it reads or writes."""
-    context = MatchContext(version, stage, (names or ObjectNames()).for_match(match))
+    context = MatchContext(version, stage, (names or ObjectNames()).for_match(match, version))
     meaning = meaning_of("stages", stage)
     tree = parse_or_none(match, version)
     return ExplainedFlow(

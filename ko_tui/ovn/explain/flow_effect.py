@@ -31,12 +31,18 @@ def flow_as_stage(flow: Flow, context: MatchContext) -> ExplainedStage:
     actions = parsed_actions(flow.actions, context.version)
     lines = [TraceLine("action", str(action)) for action in actions]
     stage = Stage(
-        flow.table, flow.stage, match=flow.match, priority=flow.priority, uuid=flow.uuid, lines=lines
+        flow.table,
+        flow.stage,
+        match=flow.match,
+        priority=flow.priority,
+        uuid=flow.uuid,
+        lines=lines,
+        version=context.version,
     )
     tree = parse_or_none(flow.match, context.version)
     required = required_values(flow.match, context.version) if tree is not None else {}
     tested = {name: str(values[0]) for name, values in required.items() if len(values) == 1}
-    read = registers_read(flow.match, (flow.actions,))
+    read = registers_read(flow.match, (flow.actions,), context.version)
     explained = ExplainedStage(
         stage=stage,
         block=None,

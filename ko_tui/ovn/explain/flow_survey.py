@@ -7,9 +7,9 @@ from functools import cached_property
 from msgspec import Struct
 
 from ko_tui.ovn.explain.register_map import REGISTER_MARKS, RegisterUse, register_map
-from ko_tui.ovn.explain.releases import pipeline_of, stage_prefix
 from ko_tui.ovn.explain.table_example import acts, spread, typical_flow
 from ko_tui.ovn.explain.table_use import TableRef, TableUse, scan_table
+from ko_tui.ovn.layout.releases import pipeline_of, stage_prefix
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.versions import OvnVersion
 

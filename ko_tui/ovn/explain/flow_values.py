@@ -7,6 +7,7 @@ from ko_tui.ovn.explain.rules import assignments
 from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language.actions import Action, ActionCall, Assign, walk
 from ko_tui.ovn.language.match import FieldRef
+from ko_tui.ovn.layout.register_layout import RegisterLayout
 from ko_tui.texts.i18n import N_, join, tr
 from ko_tui.util.regex import regex
 
@@ -31,7 +32,6 @@ _OWN_PHRASES = {
 # By the key of an effect that lacks its value. The first of these that the flow has is appended.
 _APPENDED = {
     "mac_of": ("eth.dst",),
-    "admitted": ("xreg0[0..47]",),
     "stays_on_node": ("eth.src",),
     "backends": ("backends",),
     "reply": ("ip4.src", "ip6.src"),
@@ -50,12 +50,13 @@ _ENCODED_ND_MAC = regex(
 _ARP_MAC = regex(r"load:(0x[\da-f]+)->NXM_NX_ARP_SHA\[\]")
 
 
-def with_values(key: str, text: str, actions: Sequence[Action]) -> str:
+def with_values(key: str, text: str, actions: Sequence[Action], layout: RegisterLayout) -> str:
     """Return the ``text`` of a logical flow's effect with the constants that its actions set."""
     values = _constants(actions)
     if phrases := [tr(phrase, value=values[name]) for name, phrase in _OWN_PHRASES.items() if name in values]:
         return join(", ", phrases)
-    value = next((values[name] for name in _APPENDED.get(key, ()) if name in values), "")
+    appended = (layout.inport_mac,) if key == "admitted" else _APPENDED.get(key, ())
+    value = next((values[name] for name in appended if name in values), "")
     if not value and key in ("action", "lookup"):
         value = ", ".join(item for item in _arguments(actions).values() if item.isdecimal())
     if not value or value in text:

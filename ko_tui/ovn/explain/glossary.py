@@ -9,10 +9,10 @@ from msgspec import Struct
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.concepts import concept_facts
 from ko_tui.ovn.explain.dataflow import share_bits
-from ko_tui.ovn.explain.openflow.tables import table_numbers
-from ko_tui.ovn.explain.registers import RegisterField, all_fields, canonical_location
-from ko_tui.ovn.explain.releases import PIPELINES, stage_position
 from ko_tui.ovn.language import symbols
+from ko_tui.ovn.layout.openflow_tables import table_numbers
+from ko_tui.ovn.layout.registers import RegisterField, all_fields, canonical_location
+from ko_tui.ovn.layout.releases import PIPELINES, stage_position
 from ko_tui.ovn.packet import openflow_name
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.texts.catalog import read_texts

@@ -13,7 +13,6 @@ from msgspec.structs import replace
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
-from ko_tui.ovn.explain.registers import RegisterField, as_read, find_register
 from ko_tui.ovn.explain.values import FLAG_NAMES, describe_value, value_kind
 from ko_tui.ovn.explain.wording import capitalize, in_parentheses, join_list
 from ko_tui.ovn.language.lexer import Format
@@ -37,6 +36,7 @@ from ko_tui.ovn.language.match import (
     field_name_of,
 )
 from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.layout.registers import RegisterField, as_read, find_register
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS, with_port
 from ko_tui.ovn.versions import DEFAULT, OvnVersion

@@ -3,8 +3,9 @@
 from collections.abc import Iterable
 
 from ko_tui.ovn.explain.glossary import Term, look_up
-from ko_tui.ovn.explain.openflow.tables import openflow_table, table_numbers
+from ko_tui.ovn.explain.openflow.tables import openflow_table
 from ko_tui.ovn.explain.pipeline_tables import ListedPipeline
+from ko_tui.ovn.layout.openflow_tables import table_numbers
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.texts.i18n import tr
 

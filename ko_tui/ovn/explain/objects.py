@@ -13,6 +13,7 @@ from ko_tui.ovn.explain.priorities import admin_tier
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, main_port_group, match_name, may_have_prefix
+from ko_tui.ovn.versions import OvnVersion
 from ko_tui.util.regex import regex
 
 POLICY_KINDS = {key: kind for kind, key in POLICY_ID_KEYS.items()}
@@ -54,9 +55,9 @@ class ObjectNames(Struct):
     of_admin_tier: bool = False  # the names are in an ACL of an admin or baseline policy
     find_port_group: Callable[[str], ObjectRef | None] | None = None
 
-    def for_match(self, match: str) -> ObjectNames:
+    def for_match(self, match: str, version: OvnVersion) -> ObjectNames:
         """Return the names for one flow. In an admin tier, no name is guessed to be that of a NetworkPolicy."""
-        return replace(self, of_admin_tier=True) if admin_tier(match) else self
+        return replace(self, of_admin_tier=True) if admin_tier(match, version) else self
 
     def port(self, name: str) -> ObjectRef | None:
         """Return the object behind a logical port, or None."""

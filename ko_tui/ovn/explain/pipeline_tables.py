@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence
 from msgspec import Struct
 
 from ko_tui.ovn.explain.catalogue import Meaning, meaning_of
-from ko_tui.ovn.explain.releases import releases
 from ko_tui.ovn.explain.table_use import TableRef
+from ko_tui.ovn.layout.releases import releases
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.texts.i18n import tr
 

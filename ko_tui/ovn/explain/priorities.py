@@ -6,7 +6,9 @@ A purpose is a key of ``texts/ovn/purposes.toml``. The priorities are in ``data/
 from collections.abc import Mapping
 
 from ko_tui.ovn.explain.catalogue import read_data, section_text
+from ko_tui.ovn.layout.register_layout import register_layout
 from ko_tui.ovn.output.trace_model import Stage
+from ko_tui.ovn.versions import OvnVersion
 from ko_tui.util.regex import regex
 
 ACL_OFFSET = 1000
@@ -23,7 +25,6 @@ POLICY_PURPOSES: Mapping[int, str] = {
     int(priority): purpose for priority, purpose in read_data("purposes")["policies"].items()
 }
 
-_ADMIN_TIER = regex(r"\breg8\[30\.\.31\] == ([13])\b")
 _PORT_GROUP = regex(r"\b(in|out)port == @([A-Za-z0-9._]+)")
 _ANY_IP = regex(r"(?:^|&& )\(?ip\)?$")  # the whole match of a private subnet's default drop
 _ONE_ADDRESS = regex(r"\bip[46]\.(?:src|dst) == \S+")
@@ -39,10 +40,10 @@ _POLICY_MATCHES = {
 }
 
 
-def admin_tier(match: str) -> str:
+def admin_tier(match: str, version: OvnVersion) -> str:
     """Return "1" for the flow of an ACL in the tier of admin policies, "3" in that of baseline policies, else ""."""
-    tier = _ADMIN_TIER.search(match)
-    return tier[1] if tier else ""
+    tier = register_layout(version).tests_tier.search(match)
+    return tier[1] if tier and tier[1] in "13" else ""
 
 
 def acl_purpose(priority: int) -> str | None:

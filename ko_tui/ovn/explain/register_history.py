@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.registers import RegisterField, all_fields
+from ko_tui.ovn.layout.registers import RegisterField, all_fields
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.texts.i18n import tr
 

@@ -10,10 +10,10 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.registers import RegisterField, find_register, replaced_field
-from ko_tui.ovn.explain.releases import PIPELINES, pipeline_of
 from ko_tui.ovn.explain.table_use import TableRef, TableUse, scan_table
 from ko_tui.ovn.explain.trace.symbolic_packet import register_bits
+from ko_tui.ovn.layout.registers import RegisterField, find_register, replaced_field
+from ko_tui.ovn.layout.releases import PIPELINES, pipeline_of
 from ko_tui.ovn.output.lflow_list import StageFlows
 from ko_tui.ovn.versions import OvnVersion
 

@@ -6,13 +6,12 @@ once for IPv4 and once for IPv6.
 
 import re
 from collections.abc import Iterable, Sequence
-from functools import lru_cache
+from functools import cache, lru_cache
 from typing import Literal
 
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
-from ko_tui.ovn.explain.registers import find_register
 from ko_tui.ovn.explain.rule_groups import RuleShape
 from ko_tui.ovn.language.actions import (
     Action,
@@ -23,6 +22,7 @@ from ko_tui.ovn.language.actions import (
     UnknownAction,
 )
 from ko_tui.ovn.language.match import StringConstant
+from ko_tui.ovn.layout.register_layout import register_layout
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.versions import OvnVersion
@@ -34,27 +34,16 @@ Twins = tuple[bytes, ...]
 
 MAX_MERGED = 2000  # flows of a table; in a larger one each flow is a rule
 MAX_MERGED_ACLS = 20_000  # the same for a table of ACLs, where every flow has a twin
-# The same bits in every release; since 24.03 the tier comes first.
-_HINT = regex(r"^(reg8\[30\.\.31\] == \d+ && )?reg0\[(?P<bit>7|8|9|10)\] == 1 && ")
-_WRAPPED_ACL = regex(r"(?:reg8\[30\.\.31\] == \d+ && |reg0\[\d+\] == 1 && )+\((.*)\)")
+_WRAPPED_ACL = regex(r"(?:reg\d\[[\d.]+\] == \d+ && )+\((.*)\)")
 _ADDRESS = regex(r"\b\d+(?:\.\d+){3}\b(?!/)|\[?\b([\da-f]{1,4}(?::[\da-f]{0,4}){2,7})(?![\w:/])\]?")
 _FAMILY = regex(r"(?:(?<=\bip)|(?<=_ip)|(?<=\.IPv)|(?<=\.v))[46]\b|\bxx(?=reg)")
 _ACL_STAGE = regex(r"ls_(?:in|out)_acl(?:_after_lb)?(_eval|_action)?")
-_VERDICTS: dict[str, FlowVerdict] = {
-    "REGBIT_ACL_VERDICT_ALLOW": "allow",
-    "REGBIT_ACL_VERDICT_DROP": "drop",
-    "REGBIT_ACL_VERDICT_REJECT": "reject",
-}
-
-_VALUE = regex(
-    r"""[=(]\ ?(
-        "[^"]*" | [$@][\w.]+ | \{[^}]*[.:"][^}]*\}  # a port, a named set, or a set of addresses or ports
-        | (?<=backends=)[^;)]+
-        | (?:\d+\.|[\da-f]*:)[\da-f.:/]+  # an address
-        | (?:(?<=p\.dst\ ==\ )|(?<=reg2\[0\.\.15\]\ =\ )|(?<=_port\ =\ ))\d+  # a port number
-    )""",
-    re.VERBOSE,
-)
+_VALUE = r"""[=(]\ ?(
+    "[^"]*" | [$@][\w.]+ | \{[^}]*[.:"][^}]*\}  # a port, a named set, or a set of addresses or ports
+    | (?<=backends=)[^;)]+
+    | (?:\d+\.|[\da-f]*:)[\da-f.:/]+  # an address
+    | (?:(?<=p\.dst\ ==\ )|(?<=VIP_PORT\ =\ )|(?<=_port\ =\ ))\d+  # a port number
+)"""
 _SIDE_EFFECTS = frozenset({"ct_commit", "log", "sample"})  # after these alone the packet goes nowhere
 
 
@@ -74,15 +63,18 @@ def verdict_of(stage: str, text: str, version: OvnVersion) -> FlowVerdict | None
     if acl is None:
         return None
     # Since 24.03 an ACL sets a bit, and a later table acts on it.
-    return _verdict_bit(stage, actions, version) if acl[1] else "allow"
+    return _verdict_bit(actions, version) if acl[1] else "allow"
 
 
-def _verdict_bit(stage: str, actions: Sequence[Action], version: OvnVersion) -> FlowVerdict | None:
-    for field, value in assignments(actions).items():
-        register = find_register(field, version=version, stage=stage)
-        if value == "1" and register is not None and register.key in _VERDICTS:
-            return _VERDICTS[register.key]
-    return None
+def _verdict_bit(actions: Sequence[Action], version: OvnVersion) -> FlowVerdict | None:
+    layout = register_layout(version)
+    verdicts: dict[str, FlowVerdict] = {
+        layout.acl_allow: "allow",
+        layout.acl_drop: "drop",
+        layout.acl_reject: "reject",
+    }
+    bits = (field for field, value in assignments(actions).items() if value == "1")
+    return next((verdicts[bit] for bit in bits if bit in verdicts), None)
 
 
 def assignments(actions: Iterable[Action]) -> dict[str, str]:
@@ -97,10 +89,15 @@ def assignments(actions: Iterable[Action]) -> dict[str, str]:
     return values
 
 
-def rule_shape(twins: Twins) -> RuleShape:
+@cache
+def _values(version: OvnVersion) -> re.Pattern[str]:
+    return re.compile(_VALUE.replace("VIP_PORT", re.escape(register_layout(version).vip_port)), re.VERBOSE)
+
+
+def rule_shape(twins: Twins, version: OvnVersion) -> RuleShape:
     """Return a rule split at its ports and addresses."""
     line = twins[0].decode(errors="replace")
-    parts = _VALUE.split(line[max(0, line.find("priority=")) :])
+    parts = _values(version).split(line[max(0, line.find("priority=")) :])
     values = parts[1::2]
     sorts = [value[0] in "$@" or "/" in value for value in values]  # single addresses stay among themselves
     return RuleShape(tuple(parts[::2]), values, (len(twins), *sorts))
@@ -122,9 +119,13 @@ def is_own_acl(twins: Twins) -> bool:
     return ACL_OFFSET <= parse_flow(twins[0].decode(errors="replace")).priority < NORTHD_PRIORITY
 
 
-def without_hint(flow: Flow) -> str:
+def without_hint(flow: Flow, version: OvnVersion) -> str:
     """Return the match of a flow without the ACL hint in which it differs from its twin."""
-    return _HINT.sub(r"\1", flow.match) if holds_acls(flow.stage) else flow.match
+    return (
+        register_layout(version).tests_hint.sub(r"\g<tier>", flow.match)
+        if holds_acls(flow.stage)
+        else flow.match
+    )
 
 
 def rule_match(stage: str, match: str) -> str:
@@ -133,10 +134,10 @@ def rule_match(stage: str, match: str) -> str:
     return acl[1] if acl else match
 
 
-def hint_of(flow: Flow) -> str:
-    """Return the number of the ACL hint bit that a flow tests; "" for none."""
-    hint = _HINT.match(flow.match) if holds_acls(flow.stage) else None
-    return hint["bit"] if hint else ""
+def hint_of(flow: Flow, version: OvnVersion) -> str:
+    """Return the ACL hint bit that a flow tests; "" for none."""
+    hint = register_layout(version).tests_hint.match(flow.match) if holds_acls(flow.stage) else None
+    return hint["hint"] if hint else ""
 
 
 def merge_twins(stage: str, lines: Sequence[bytes], version: OvnVersion, names: ObjectNames) -> list[Twins]:
@@ -154,20 +155,25 @@ def merge_twins(stage: str, lines: Sequence[bytes], version: OvnVersion, names: 
 
 
 def _rule_key(flow: Flow, version: OvnVersion, names: ObjectNames) -> object:
-    match = without_hint(flow)
+    match = without_hint(flow, version)
     if match != flow.match:
-        return flow.priority, _any_family(match, names), verdict_of(flow.stage, flow.actions, version)
-    return flow.priority, _any_family(match, names), _any_family(flow.actions, names)
+        return (
+            flow.priority,
+            _any_family(match, version, names),
+            verdict_of(flow.stage, flow.actions, version),
+        )
+    return flow.priority, _any_family(match, version, names), _any_family(flow.actions, version, names)
 
 
-def _any_family(text: str, names: ObjectNames) -> str:
+def _any_family(text: str, version: OvnVersion, names: ObjectNames) -> str:
     """Return a match or actions in a form that is the same for IPv4 and IPv6."""
 
     def owner(address: re.Match[str]) -> str:
         reference = names.addresses.get(address[1] or address[0])
         return describe_object(reference) if reference else address[0]
 
-    return _FAMILY.sub("", _ADDRESS.sub(owner, text))
+    layout = register_layout(version)
+    return _FAMILY.sub("", _ADDRESS.sub(owner, text.replace(layout.next_hop6, layout.next_hop4)))
 
 
 def is_from_acl(flow: Stage) -> bool:

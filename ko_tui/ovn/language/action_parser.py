@@ -17,13 +17,12 @@ from ko_tui.ovn.language.actions import (
     UnknownAction,
 )
 from ko_tui.ovn.language.arguments import ANY_WIDTH, ActionError, ArgumentReader, number_parser
+from ko_tui.ovn.layout.openflow_tables import pipeline_lengths
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.i18n import tr
 
 MAX_DEPTH = 31
 """OVN refuses actions nested deeper than this."""
-_INGRESS_TABLES = {"25.03": 30, "26.03": 34, "26.09": 35}
-"""The number of ingress tables by release; the other releases have 29."""
 
 
 def parse(
@@ -43,8 +42,7 @@ def parse(
     reader.forms = forms(version) if strict else ALL_FORMS
     reader.strict = strict
     reader.position = pipeline, table
-    ingress_tables = _INGRESS_TABLES.get(version, 29)
-    reader.table_counts = {"ingress": ingress_tables, "egress": 16 if version >= "26.03" else ingress_tables}
+    reader.table_counts = pipeline_lengths(version)
     return list(reader.actions())
 
 

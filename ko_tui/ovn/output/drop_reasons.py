@@ -6,7 +6,9 @@ Source: ovn-northd(8) for the stages that drop; northd.c of OVN 22.03 to 26.09 f
 import re
 from functools import lru_cache
 
+from ko_tui.ovn.layout.register_layout import register_layout
 from ko_tui.ovn.reason import Reason
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
 # Facts: ovn-northd(8), which stages drop and for what; the matches are those of northd.c 22.03 to 26.09.
 
@@ -14,13 +16,13 @@ _ERROR_REPLY = r"\b(icmp[46]|tcp_reset|sctp_abort) *\{"  # the sender gets anoth
 # The reason, and patterns for the stage, the start of the match, and the actions. The first row that matches decides.
 _REASONS = (
     (Reason.NO_BACKEND, "ls_in_lb|lr_in_dnat", "", ""),
-    (Reason.REJECT, ".*_acl.*", "", r"\breject\b|reg8\[18\] = 1"),
+    (Reason.REJECT, ".*_acl.*", "", r"\breject\b"),
     # Before OVN 23.06 the default for a switch with stateful ACLs has a match.
     (Reason.ACL_DEFAULT, ".*_acl.*", r"(1|ip && (!ct\.est|ct\.est && ct_(mark|label)\.blocked == 1))$", ""),
     (Reason.ACL, ".*_acl.*", "", ""),
     (Reason.VLAN_TAG, ".*_port_sec.*", r"vlan\.present", ""),
     (Reason.MULTICAST_SOURCE, ".*_port_sec.*", r"eth\.src\[40\]", ""),
-    (Reason.PORT_DISABLED, ".*_port_sec.*", r'(in|out)port == "[^"]*"$', r"^drop;|reg0\[15\] = 1;"),
+    (Reason.PORT_DISABLED, ".*_port_sec.*", r'(in|out)port == "[^"]*"$', "^drop;"),
     (Reason.PORT_SECURITY, ".*_port_sec.*", "", ""),
     (Reason.INVALID_FRAME, "lr_in_admission", r"vlan\.present", ""),
     (Reason.OTHER_MAC, "lr_in_admission", "1?$", ""),
@@ -51,11 +53,15 @@ _REASONS = (
 
 
 @lru_cache(maxsize=4096)
-def reason_of(stage: str, match: str, actions: str = "") -> Reason:
+def reason_of(stage: str, match: str, actions: str = "", version: OvnVersion = DEFAULT) -> Reason:
     """Return why a flow of ``stage`` loses a packet; an empty ``match`` stands for no flow at all.
 
     For a flow that only applies a verdict (``ls_in_acl_action``), pass the flow that set the verdict.
     """
+    layout = register_layout(version)
+    for bit, action in ((layout.acl_reject, "reject;"), (layout.port_security_drop, "drop;")):
+        if f"{bit} = 1" in actions:  # a later table runs the action
+            actions = f"{action} {actions}"
     text = match.lstrip("(")
     return next(
         reason

@@ -3,17 +3,17 @@
 Open vSwitch indents the actions of a lookup, and a lookup from which the packet returns.
 """
 
+from functools import cache
 from itertools import pairwise
 
+from ko_tui.ovn.layout.openflow_tables import table_numbers
+from ko_tui.ovn.versions import KNOWN
 from ko_tui.util.regex import regex
 
 _LOOKUP = regex(r" ?(\d+)\. (?:No match\.|(?:\S*, )?priority \d+(?:, cookie 0x[\da-f]+)?)$")
 _ACTION = regex(r" ?(?:[a-z_]+(?:[:(]\S*)?|[A-Z_]+|(?:->|>>) ?.*|bucket .*)$")
 _AT_MARGIN = ("bridge(", "recirc(")
 _RESULTS = ("move:NXM_NX_REG10[", "pop:")  # the first action of the caller after a nested lookup
-# In all releases, the tables for nested lookups are from 66 on. In OVN 26.09, 88 and 89 end the egress pipeline.
-_FIRST_NESTED_TABLE = 66
-_OUTPUT_TABLES = (88, 89)
 _STEP = "    "
 
 
@@ -24,6 +24,14 @@ def with_indentation(lines: list[str]) -> list[str]:
         return lines
     indenter = _Indenter()
     return [indenter.indent(line) for line in lines]
+
+
+@cache
+def _is_lookup_table(table: int) -> bool:
+    """Return whether a table is for nested lookups in some release, and ends the egress pipeline in none."""
+    releases = [table_numbers(version) for version in KNOWN]
+    is_output = any(table in (numbers["save_inport"], numbers["log_to_phy"]) for numbers in releases)
+    return not is_output and any(table >= numbers["mac_binding"] for numbers in releases)
 
 
 class _Indenter:
@@ -48,7 +56,6 @@ class _Indenter:
         return f"{_STEP * (1 + self._is_nested)}{text}"
 
     def _enter(self, table: int) -> None:
-        is_lookup_table = table >= _FIRST_NESTED_TABLE and table not in _OUTPUT_TABLES
-        self._is_nested = self._table is not None and is_lookup_table and table > self._table + 1
+        self._is_nested = self._table is not None and _is_lookup_table(table) and table > self._table + 1
         if not self._is_nested:
             self._table = table

@@ -3,6 +3,7 @@
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from ko_tui.ovn.layout.register_layout import register_layout
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.trace_model import (
     NO_LOCAL_BACKEND,
@@ -37,7 +38,6 @@ _SUMMARY_REPLIES = {  # for a summary, which has no table names
 }
 # The sender gets an error.
 _ERROR_REPLIES = frozenset({Reason.REJECT, Reason.TTL, Reason.TOO_BIG, Reason.ONLY_PING, Reason.NO_BACKEND})
-_VERDICT_BITS = ("reg8[17]", "reg8[18]", "reg0[15]")  # what a flow sets for a later one to drop or reject
 _TO_CONTROLLER = regex(
     r"^(?:trigger_event|dhcp6_reply|handle_dhcpv6_reply|igmp|handle_svc_check|handle_bfd_msg|bfd)\b"
 )
@@ -69,7 +69,7 @@ class _Branch(Struct):
     action: str = ""  # the last one outside of a table
     verdict_setters: dict[str, Stage] = field(
         default_factory=dict
-    )  # bit of _VERDICT_BITS -> the stage that set it
+    )  # bit of RegisterLayout.drop_bits -> the stage that set it
 
 
 _CT_NEW = regex(r"ct_state=(?!\S*\best\b)[a-z|+-]*\bnew\b")
@@ -208,15 +208,17 @@ class _Judge:
             return
         if stage.name in _REPLY_STAGES and "output;" in stage.actions:
             branch.replied = _REPLY_STAGES[stage.name]
-        for line in stage.lines:
-            if line.kind != "action" or not _is_routine(line.text):
-                self._lines_of(stage, branch)
+        bits = register_layout(stage.version).drop_bits
+        for line in stage.lines:  # most stages have only actions that cannot change how a branch ends
+            text = line.text
+            if line.kind != "action" or not text.startswith(("next;", "reg")) or _sets_verdict(text, bits):
+                self._lines_of(stage, branch, bits)
                 break
 
-    def _lines_of(self, stage: Stage, branch: _Branch) -> None:
+    def _lines_of(self, stage: Stage, branch: _Branch, bits: tuple[str, ...]) -> None:
         for action in stage.actions:
             branch.replied = _REPLY_ACTIONS.get(action, branch.replied)
-            if _sets_verdict(action):
+            if _sets_verdict(action, bits):
                 branch.verdict_setters = {**branch.verdict_setters, action.partition(" ")[0]: stage}
         for line in stage.lines:
             self._line(line, branch)
@@ -322,13 +324,8 @@ class _Judge:
         return outcome.reason
 
 
-def _sets_verdict(action: str) -> bool:
-    return action.startswith(_VERDICT_BITS) and not action.endswith("= 0;")
-
-
-def _is_routine(action: str) -> bool:
-    """Return whether an action cannot change how a branch ends. Most stages have only such actions."""
-    return action.startswith(("next;", "reg")) and not _sets_verdict(action)
+def _sets_verdict(action: str, bits: tuple[str, ...]) -> bool:
+    return action.startswith(bits) and not action.endswith("= 0;")
 
 
 def _controller_ending(stage: Stage) -> tuple[Verdict, Reason]:
@@ -346,7 +343,9 @@ def _complete_drop(outcome: Outcome, branch: _Branch, sent: str) -> None:
     if not outcome.reason:
         setters = (setter for bit, setter in branch.verdict_setters.items() if f"{bit} == 1" in stage.match)
         outcome.decided = decided = next(setters, stage)
-        outcome.reason = reason_of(decided.name, decided.match, " ".join([*decided.actions, sent]))
+        outcome.reason = reason_of(
+            decided.name, decided.match, " ".join([*decided.actions, sent]), stage.version
+        )
     if branch.impossible and "_acl" in stage.name:
         outcome.verdict = Verdict.UNKNOWN
         outcome.reason = Reason.IMPOSSIBLE_STATE
@@ -368,14 +367,14 @@ def _find_continued_outputs(trace: Trace) -> set[int]:
 
 
 def is_acl_drop(stage: Stage, trace: Trace) -> bool:
-    """Return whether an ACL drops without a ``drop;``: by reg8[17] since OVN 24.03, or with a log before that."""
+    """Return whether an ACL drops without a ``drop;``: by a bit since OVN 24.03, or with a log before that."""
     if "acl" not in stage.name:
         return False
     if stage.name.endswith("_action"):  # without a verdict, only the default drop ends there
+        layout = stage.layout
         # The stage clears the tier last, if the ACLs have tiers.
-        tier = any(
-            "reg8[30..31]" in text for _, other in trace.stages() for text in (other.match, *other.actions)
-        )
-        ends = stage.actions[-1:] == ["reg8[30..31] = 0;" if tier else "reg8[18] = 0;"]
-        return "reg8[17] == 1" in stage.match or (stage.match == "1" and ends)
+        texts = (text for _, other in trace.stages() for text in (other.match, *other.actions))
+        last = layout.acl_tier if any(layout.acl_tier in text for text in texts) else layout.acl_reject
+        ends = stage.actions[-1:] == [f"{last} = 0;"]
+        return f"{layout.acl_drop} == 1" in stage.match or (stage.match == "1" and ends)
     return any(action.startswith("log(") and "verdict=drop" in action for action in stage.actions)

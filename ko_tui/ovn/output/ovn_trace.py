@@ -11,9 +11,11 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
+from ko_tui.ovn.layout.releases import infer_version
 from ko_tui.ovn.output.mirror_copies import without_logical_copies
 from ko_tui.ovn.output.outcomes import judge
 from ko_tui.ovn.output.trace_model import UNNUMBERED, Block, Output, Stage, Trace, TraceLine, TraceNode
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.regex import regex
 
 _STAGE = regex(
@@ -71,9 +73,8 @@ def is_trace(text: str) -> bool:
     return _TRACE.search(text) is not None
 
 
-def parse(text: str) -> Trace:
-    """Return the tree of a trace, with its outcomes. Never raises."""
-
+def parse(text: str, version: OvnVersion | None = None) -> Trace:
+    """Return the tree of a trace, with its outcomes. Without ``version``, its tables show the release. Never raises."""
     trace = Trace(text)
     builder = Builder(trace)
     text = without_logical_copies(text)
@@ -82,6 +83,10 @@ def parse(text: str) -> Trace:
         trace.children = read_summary(text, builder)
     else:
         builder.build(text)
+    stages = [stage for _, stage in trace.stages()]
+    version = version or infer_version((stage.name, stage.table) for stage in stages) or DEFAULT
+    for stage in stages:
+        stage.version = version
     if not trace.tool_is_too_old:
         judge(trace)
     return trace

@@ -9,8 +9,10 @@ from typing import Literal
 
 from msgspec import Struct, field
 
+from ko_tui.ovn.layout.register_layout import RegisterLayout, register_layout
 from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.regex import regex
 
 UNNUMBERED = -1  # the table of a pasted stage without its number
@@ -52,6 +54,12 @@ class Stage(Struct):
     uuid: str = ""  # first 8 hexadecimal digits of the Logical_Flow row
     no_match: bool = False
     lines: list[TraceLine] = field(default_factory=list)
+    version: OvnVersion = DEFAULT
+
+    @property
+    def layout(self) -> RegisterLayout:
+        """Where the release of this flow has its registers."""
+        return register_layout(self.version)
 
     @property
     def number(self) -> str:

@@ -10,7 +10,9 @@ from msgspec import Struct
 from ko_tui.ovn.language import match
 from ko_tui.ovn.language.actions import Action, ActionCall, Assign, Next, Pipeline, UnknownAction
 from ko_tui.ovn.language.lexer import parse_number
+from ko_tui.ovn.layout.register_layout import register_layout
 from ko_tui.ovn.simulate.flow_index import is_arp_or_nd
+from ko_tui.ovn.versions import OvnVersion
 from ko_tui.util.regex import regex
 
 MIN_LOOKUP = 8  # flows
@@ -18,8 +20,6 @@ _ONE_ADDRESS = regex(
     r"((?:[^|()]* && )?)(eth\.dst|ip[46]\.(?:src|dst)|(?:xx)?reg\d) == ([0-9a-f.:]{7,})((?: && [^|()]*)?)"
 )
 _OTHER_FAMILY = {4: regex(r"(?:^|[ (])ip6\.(?:src|dst) "), 6: regex(r"(?:^|[ (])ip4\.(?:src|dst) ")}
-_DENIAL = regex(r"reg8\[1[78]\] = 1;")  # from OVN 23.06 on, the table after that of an ACL drops the packet
-_NEXT_HOP = regex(r"\b(?:xx)?reg0 = ([0-9a-f]*[.:][0-9a-f.:]+);")
 _NAT_ACTIONS = ("ct_lb", "ct_dnat", "ct_snat")
 
 
@@ -46,6 +46,7 @@ class Flow(Struct, frozen=True, cache_hash=True, gc=False):
     match: str
     actions: str
     compares_connection: bool
+    version: OvnVersion
 
     @property
     def is_acl(self) -> bool:
@@ -61,12 +62,13 @@ class Flow(Struct, frozen=True, cache_hash=True, gc=False):
         """Whether it is a rule that drops or rejects its packets."""
         text = self.actions
         passes = "reject {" not in text and any(word in text for word in ("next", "select(", "ct_commit_nat"))
-        return self.is_rule and (not passes or bool(_DENIAL.search(text)))
+        return self.is_rule and (not passes or bool(register_layout(self.version).sets_denial.search(text)))
 
     @property
     def next_hop(self) -> str:
         """The address to which a route or policy sends its packets; otherwise ""."""
-        hop = _NEXT_HOP.search(self.actions) if self.table.is_router and self.is_rule else None
+        is_route = self.table.is_router and self.is_rule
+        hop = is_route and register_layout(self.version).sets_next_hop.search(self.actions)
         return hop[1] if hop else ""
 
     def may_match(self, family: int) -> bool:

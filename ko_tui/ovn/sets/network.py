@@ -114,7 +114,17 @@ class Network:
 
     def _flow(self, uuid: str, table: TableId, stage: str, owner: str) -> Flow:
         row = self.index.rows.struct(uuid, BODY_DECODER)
-        return Flow(uuid, table, stage, owner, row.priority, row.match, row.actions, row.compares_connection)
+        return Flow(
+            uuid,
+            table,
+            stage,
+            owner,
+            row.priority,
+            row.match,
+            row.actions,
+            row.compares_connection,
+            self.southbound.version,
+        )
 
     def terms(self, text: str) -> Sequence[match.Expression]:
         """Return the terms of a match. OVN skips an invalid one; one with template variables may match any packet."""

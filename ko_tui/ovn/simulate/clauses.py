@@ -23,13 +23,22 @@ from ko_tui.ovn.language.match import (
 )
 from ko_tui.ovn.language.match_parser import parse
 from ko_tui.ovn.language.symbols import Symbol, table
+from ko_tui.ovn.layout.register_layout import RegisterLayout
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.simulate import matching
 from ko_tui.ovn.simulate.matching import Scope, empty_scope
 from ko_tui.ovn.simulate.microflow import MicroflowError as MicroflowError  # what evaluate raises
 from ko_tui.ovn.simulate.microflow import packet_of, parse_microflow
 from ko_tui.ovn.simulate.packet_format import ct_text
-from ko_tui.ovn.simulate.packet_state import EMPTY, VLAN_PRESENT, Eth, Proto, State, locate_field
+from ko_tui.ovn.simulate.packet_state import (
+    EMPTY,
+    VLAN_PRESENT,
+    Eth,
+    Proto,
+    State,
+    locate_field,
+    locate_register,
+)
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.i18n import plural, tr
 
@@ -246,11 +255,11 @@ def fields_of(state: State) -> dict[str, str]:
     return values
 
 
-def next_hop_of(state: State) -> dict[str, str]:
+def next_hop_of(state: State, layout: RegisterLayout) -> dict[str, str]:
     """Return the register that holds a router's next hop, with its address; empty if it is not set."""
-    if not (hop := state["xxreg0"]):
-        return {}
-    return {"xxreg0": ip6(hop)} if state["eth.type"] == Eth.IPV6 else {"reg0": ip4(hop >> 96)}
+    name, spell = (layout.next_hop6, ip6) if state["eth.type"] == Eth.IPV6 else (layout.next_hop4, ip4)
+    place = locate_register(name)
+    return {name: spell(place.read(state))} if state[place.key] else {}
 
 
 def evaluate(match: str, microflow: str, *, version: OvnVersion = DEFAULT) -> dict[str, Any]:

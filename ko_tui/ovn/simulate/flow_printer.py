@@ -12,6 +12,7 @@ class FlowPrinter:
 
     def __init__(self, index: FlowIndex) -> None:
         self._friendly = index.friendly
+        self._version = index.southbound.version
         self._zoned = actions_with_zone(index.southbound.before)
 
     def stage(self, flow: CompiledFlow) -> Stage:
@@ -20,7 +21,12 @@ class FlowPrinter:
             lines = self.lines(flow.actions, flow.stage.pipeline, flow.stage.table)
             heading = (flow.stage.table, flow.name, flow.source)
             flow.shown = Stage(
-                *heading, self._friendly(flow.match), flow.priority, flow.uuid[:8], lines=lines
+                *heading,
+                self._friendly(flow.match),
+                flow.priority,
+                flow.uuid[:8],
+                lines=lines,
+                version=self._version,
             )
         return flow.shown
 

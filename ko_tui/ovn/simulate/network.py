@@ -20,6 +20,7 @@ from ko_tui.ovn.language.actions import ActionCall, Assign, ResultCall
 from ko_tui.ovn.language.arguments import LbBackend
 from ko_tui.ovn.language.lexer import ip4, ip6
 from ko_tui.ovn.language.match import FieldRef
+from ko_tui.ovn.layout.register_layout import register_layout
 from ko_tui.ovn.output.trace_model import NO_LOCAL_BACKEND
 from ko_tui.ovn.ovsdb.database import Table
 from ko_tui.ovn.simulate.conntrack import ConnectionKey, Tracker, connection_key
@@ -39,7 +40,7 @@ from ko_tui.ovn.simulate.packet_state import (
     State,
     apply_late_source,
     clear_conntrack,
-    register,
+    locate_register,
 )
 from ko_tui.ovn.simulate.port_security import denied_in, denied_out
 from ko_tui.ovn.simulate.southbound import (
@@ -239,10 +240,11 @@ class NetworkEffects(Effects):
 
     def balancer(self, state: State) -> Balancer | None:
         """Return the load balancer of the original destination, which the flows saved in registers."""
-        port = register(state, 2) & 0xFFFF
+        layout = register_layout(self.southbound.version)
+        port = locate_register(layout.vip_port).read(state)
         v4 = state["eth.type"] == Eth.IP
-        # Since 25.03 the address is in reg4 (northd.c).
-        saved = [V4_MAPPED | register(state, number) for number in (1, 4)] if v4 else [state["xxreg1"]]
+        names = (layout.old_vip4, layout.vip4) if v4 else (layout.vip6,)
+        saved = [V4_MAPPED * v4 | locate_register(name).read(state) for name in names]
         for balancer in load_balancers(self.southbound):
             vip = balancer.vip
             same_port = vip.port == port and balancer.protocol == state["nw_proto"]
@@ -363,7 +365,7 @@ class NetworkWalker(Walker):
         )
         before = next((earlier for earlier in lookups if earlier.datapath is step.datapath), step)
         address = ip4(key.destination) if state["eth.type"] == Eth.IP else ip6(key.destination)
-        port = rf"(?: && (\w+)\[0\.\.15\] == {key.destination_port})?"
+        port = rf"(?: && (reg\d\[\d+\.\.\d+\]) == {key.destination_port})?"
         backend_flow = re.compile(rf"(\w+)\[(\d+)\] == 1 && .*\b(\w+) == {re.escape(address)}{port}")
         flows = self.index.stage(step.datapath, before.pipeline, before.table + 1).flows
         if (
@@ -376,7 +378,7 @@ class NetworkWalker(Walker):
             self.effects.write(FieldRef(matched[1], bit, bit), retransmission, 1)
             self.effects.write(FieldRef(matched[3]), retransmission, key.destination)
             if matched[4]:
-                self.effects.write(FieldRef(matched[4], 0, 15), retransmission, key.destination_port)
+                locate_register(matched[4]).write(retransmission, key.destination_port)
         self.next_table(before, retransmission, parent)
 
     def choose(self, flows: Sequence[CompiledFlow]) -> CompiledFlow | None:

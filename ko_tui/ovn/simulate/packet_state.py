@@ -5,13 +5,14 @@ ovn-trace's results depend on that layout: TCP, UDP and SCTP ports and the ICMP 
 ``tp_dst``, ARP shares the IPv4 addresses, and so on. Source: lib/flow.h, lib/meta-flow.c, OVN's lib/logical-fields.c.
 """
 
+import re
 from functools import cache
 
 from msgspec import Struct
 
 from ko_tui.ovn.language.match import FieldRef
 from ko_tui.ovn.language.symbols import table
-from ko_tui.ovn.versions import OvnVersion
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
 State = dict[str, int]
 
@@ -56,6 +57,8 @@ tp_dst tcp_flags arp_sha arp_tha nd_target pkt.mark
 ct_state ct_mark ct_label ct_nw_proto ct_nw_src ct_nw_dst ct_ipv6_src ct_ipv6_dst ct_tp_src ct_tp_dst
 xxreg0 xxreg1 xreg4 flags reg11 reg12 reg13 inport outport remote_outport chassis
 """
+REGISTER_KEYS = ("xxreg0", "xxreg1", "xreg4")
+"""The registers of ovn-northd. The first two can hold an IPv6 address."""
 # ``chassis``: the number of the node that has the packet (NO_NODE: unknown); 0 when simulating ovn-trace.
 NO_NODE = -1
 EVERY_NODE = -2  # a broadcast from a physical network: each port that has a node is resident
@@ -99,6 +102,15 @@ def locate_field(version: OvnVersion, field: FieldRef) -> FieldLocation | None:
     if key not in EMPTY:
         return None
     return FieldLocation(key, shift, width, ((1 << width) - 1) << shift, symbol.written)
+
+
+@cache
+def locate_register(name: str) -> FieldLocation:
+    """Return where a register, or a part of one, is stored. That is the same in all releases."""
+    whole, *bits = re.findall(r"\w+", name)
+    place = locate_field(DEFAULT, FieldRef(whole, int(bits[0]), int(bits[-1])) if bits else FieldRef(whole))
+    assert place is not None, name
+    return place
 
 
 def is_ip(state: State) -> bool:

@@ -16,6 +16,7 @@ from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.explain.rules import holds_acls, rule_match
 from ko_tui.ovn.language.match import Boolean, Expression, Or, terms
 from ko_tui.ovn.language.match_parser import parse_or_none
+from ko_tui.ovn.layout.register_layout import register_layout
 from ko_tui.ovn.simulate.clauses import Clause, View, evaluate_clause
 from ko_tui.ovn.simulate.conntrack import connection_view
 from ko_tui.ovn.simulate.flow_index import CompiledFlow, Step
@@ -31,7 +32,6 @@ Standing = Literal["wins", "ties", "outranked", "fails", "ignored"]
 
 MAX_EVALUATED = 300  # flows of a table; in a larger one they are preselected by signature
 MAX_SPELLED = 4  # members of a set
-_TIER = regex(r"reg8\[30\.\.31\] == (\d)")
 _RANGE_OF_ONE = regex(r"\b(\d+) <= (\S+) <= \1\b")  # as Kube-OVN writes a single port
 _NAMED = regex(r'"([^"]*)"|([$@])([\w.]+)')
 _PORT_CLAUSE = regex(r"(?:in|out)port\b")
@@ -104,10 +104,14 @@ def find_rivals(losers: Sequence[CompiledFlow], step: Step) -> list[Rival]:
 
 def rank(flow: CompiledFlow) -> tuple[int, int]:
     """Return the order in which OVN tries a flow: by the tier of its ACL, and then by priority."""
-    tier = _TIER.match(flow.match) if holds_acls(flow.name) else None
+    tier = _tier_test(flow).match(flow.match) if holds_acls(flow.name) else None
     is_default = flow.priority < ACL_OFFSET and holds_acls(flow.name)
     untiered = 4 if is_default else 0
     return int(tier[1]) if tier else untiered, -flow.priority
+
+
+def _tier_test(flow: CompiledFlow) -> re.Pattern[str]:
+    return register_layout(flow.stage.scope.version).tests_tier
 
 
 def _rule_of(flow: CompiledFlow) -> Hashable:
@@ -121,7 +125,7 @@ def conditions(flow: CompiledFlow) -> list[Expression]:
     flow.ready()
     scope = flow.stage.scope
     any_family = not flow.stage.index.southbound.before("25.03")
-    match = _TIER.sub("1", flow.match) if holds_acls(flow.name) else flow.match
+    match = _tier_test(flow).sub("1", flow.match) if holds_acls(flow.name) else flow.match
     texts = (match, *prerequisites(flow.actions, scope.symbols, any_family=any_family))
     trees = (tree for text in texts if (tree := parse_or_none(text, scope.version)))
     return list(dict.fromkeys(term for tree in trees for term in terms(tree) if term != Boolean(True)))
@@ -188,7 +192,7 @@ def _candidates(flows: Sequence[CompiledFlow], step: Step) -> Sequence[CompiledF
     members = table.index.groups_of(step.datapath)
 
     def differences(flow: CompiledFlow) -> tuple[float, int]:
-        bits = signature(_TIER.sub("1", flow.match), table.scope)
+        bits = signature(_tier_test(flow).sub("1", flow.match), table.scope)
         if bits is None:
             return inf, 0
         wrong = (

@@ -78,7 +78,7 @@ class Simulation(Struct):
         }
         for (block, stage), step in zip(trace.stages(), self.steps, strict=True):
             datapath = step.datapath
-            packet = next_hop_of(step.state) if step.datapath.kind == "router" else {}
+            packet = next_hop_of(step.state, stage.layout) if step.datapath.kind == "router" else {}
             if id(stage) in last_stages:
                 packet |= fields_of(step.state)
             explained = ExplainedStage(stage, block, 0, datapath.friendly, step.pipeline, "", "", known=True)

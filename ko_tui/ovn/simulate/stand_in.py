@@ -12,13 +12,13 @@ from typing import NamedTuple, cast
 
 from ko_tui.ovn.language.actions import Pipeline
 from ko_tui.ovn.simulate.flow_index import FlowIndex, FlowTable, Step
-from ko_tui.ovn.simulate.packet_state import LATE_SOURCE, State
+from ko_tui.ovn.simulate.packet_state import LATE_SOURCE, REGISTER_KEYS, State
 from ko_tui.ovn.simulate.southbound import Port, Southbound
 from ko_tui.ovn.simulate.visited_tables import steps_by_table
 from ko_tui.util.regex import regex
 
 _ADDRESS_FIELDS = (
-    *("eth.src", "eth.dst", "arp_sha", "arp_tha", "nd_target", LATE_SOURCE, "xxreg0", "xxreg1"),
+    *("eth.src", "eth.dst", "arp_sha", "arp_tha", "nd_target", LATE_SOURCE, *REGISTER_KEYS[:2]),
     *(
         f"{prefix}{family}_{side}"
         for prefix in ("", "ct_")
@@ -26,9 +26,7 @@ _ADDRESS_FIELDS = (
         for side in ("src", "dst")
     ),
 )
-_REGISTERS = tuple(
-    product(("xxreg0", "xxreg1", "xreg4"), range(0, 128, 32))
-)  # each of 32 bits, by key and shift
+_REGISTERS = tuple(product(REGISTER_KEYS, range(0, 128, 32)))  # each of 32 bits, by key and shift
 _PORT_FIELDS = ("inport", "outport")
 _READS_ROWS = regex(
     r"\bget_(?:arp|nd|fdb)|\^"

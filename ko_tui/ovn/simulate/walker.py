@@ -29,7 +29,7 @@ from ko_tui.ovn.simulate.nested_packets import nested_packet
 from ko_tui.ovn.simulate.options import Choices
 from ko_tui.ovn.simulate.output_tree import DROP, OutputNode
 from ko_tui.ovn.simulate.packet_format import ct_text
-from ko_tui.ovn.simulate.packet_state import LOOPBACK, NO_NODE, Ct, Eth, State
+from ko_tui.ovn.simulate.packet_state import LOOPBACK, NO_NODE, REGISTER_KEYS, Ct, Eth, State
 from ko_tui.ovn.simulate.southbound import Datapath, MulticastGroup, Port
 from ko_tui.ovn.work import WorkLimit
 
@@ -89,9 +89,7 @@ class Walker:
     flood_aborted = False
     """Whether the last copy of a flooded packet was recirculated, which aborts the rest of the flood."""
 
-    cleared: State = dict.fromkeys(
-        ("xxreg0", "xxreg1", "xreg4", "flags", "reg11", "reg12", "reg13", "remote_outport"), 0
-    )
+    cleared: State = dict.fromkeys((*REGISTER_KEYS, "flags", "reg11", "reg12", "reg13", "remote_outport"), 0)
     """Registers that are zero where the egress pipeline begins."""
 
     def __init__(self, index: FlowIndex, choices: Choices, *, stop_loops: bool = False) -> None:
@@ -182,7 +180,7 @@ class Walker:
                     break
             table += 1
         if flow is None:
-            visited = Visited(table, stage.name or "", no_match=True)
+            visited = Visited(table, stage.name or "", no_match=True, version=self.southbound.version)
         else:
             flow = flow.filled.get(max(state["chassis"], NO_NODE), flow) if flow.filled else flow
             visited = replace(self.printer.stage(flow), lines=[])

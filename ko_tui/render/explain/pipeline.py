@@ -6,7 +6,7 @@ from itertools import groupby
 from rich.cells import cell_len
 
 from ko_tui.ovn.explain.pipeline_tables import ListedPipeline, PipelineTable
-from ko_tui.ovn.explain.releases import pipeline_title
+from ko_tui.ovn.layout.releases import pipeline_title
 from ko_tui.render.lines import Line, padded
 from ko_tui.texts.i18n import N_, plural, tr
 from ko_tui.util.escaping import one_line

@@ -6,8 +6,8 @@ from itertools import groupby
 from rich.cells import cell_len
 
 from ko_tui.ovn.explain.register_map import RegisterUse
-from ko_tui.ovn.explain.releases import pipeline_of, pipeline_title
 from ko_tui.ovn.explain.table_use import TableRef
+from ko_tui.ovn.layout.releases import pipeline_of, pipeline_title
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, padded, plain
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import one_line

@@ -26,6 +26,7 @@ from ko_tui.ovn.language.match import (
     field_name_of,
     terms,
 )
+from ko_tui.ovn.layout.register_layout import register_layout
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.render.flows.rows import Condition
 from ko_tui.texts.i18n import N_, tr, tr_in
@@ -77,7 +78,7 @@ _SHORT_NAMES = {
     "ct_label.blocked": N_("blocked"),
 }
 _SET_BITS = {"ct.new": N_("new connection"), "ct.est": N_("established connection")}
-_USUAL_TIER = "reg8[30..31] == 2"  # of all ACLs that Kube-OVN writes, except those of admin policies
+_USUAL_TIER = 2  # of all ACLs that Kube-OVN writes, except those of admin policies
 _IMPLIED_BY = {
     "ip": ("ip.", "ip4", "ip6", "tcp", "udp", "sctp", "icmp", "ct"),
     "ip4": ("ip4.", "icmp4"),
@@ -101,7 +102,8 @@ def match_conditions(
     """
     all_terms = [_any_family(term) if both_families else term for term in terms(match)]
     if holds_acls(context.stage):
-        all_terms = [term for term in all_terms if str(term) != _USUAL_TIER]
+        usual = f"{register_layout(context.version).acl_tier} == {_USUAL_TIER}"
+        all_terms = [term for term in all_terms if str(term) != usual]
     kept = sorted((term for term in all_terms if not _is_implied(term, all_terms)), key=_rank)
     return [
         Condition(_summarize_term(term, context, alone=len(kept) == 1), *_counted(term, context))

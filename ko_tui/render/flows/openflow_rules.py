@@ -1,6 +1,7 @@
 """The OpenFlow flows of a node as rows and cards, with the names of datapaths, pods and registers."""
 
 from collections.abc import Iterator, Sequence
+from functools import cache
 
 from msgspec.structs import replace
 
@@ -20,11 +21,12 @@ from ko_tui.ovn.explain.rules import blocks_by_policy, holds_acls
 from ko_tui.ovn.explain.trace.effect import named_endpoint
 from ko_tui.ovn.explain.trace.stage import register_value
 from ko_tui.ovn.language.match import Compare, Expression, FieldRef, Value
+from ko_tui.ovn.layout.register_layout import openflow_bit, register_layout
 from ko_tui.ovn.output.dump_flows import OpenFlow, Rate, Traffic, logical_keys, total_traffic
 from ko_tui.ovn.output.listings import OpenFlowGroup
 from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.ovn.versions import DEFAULT
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.render.flows.clauses import Clauses
 from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.flows.match_summary import match_conditions
@@ -43,11 +45,8 @@ MAX_PHRASES = 8  # of the actions in a row; a flood has one for each port
 _ENTERS = regex(r"load:(0x[\da-f]+)->OXM_OF_METADATA\[\],load:(0x[\da-f]+)->NXM_NX_REG14\[\]")
 _IN_PORT = regex(r"\bin_port=(\d+)")
 _GOES_ON = regex(r"resubmit\(,\d+\)")
-_CLEARS_VERDICT = "load:0->OXM_OF_PKT_REG4"
 _FROM_TUNNEL = "move:NXM_NX_TUN_ID"
 _BOOKKEEPING = regex(r"(?:push|pop|move):|.*->(?:NXM_NX_REG1[123]|NXM_NX_TUN|tun_|NXM_OF_IN_PORT)[^()]*$")
-_SETS_VERDICT = regex(r"load:0x1->OXM_OF_PKT_REG4\[(48|49|50)\]")
-_VERDICTS = {"48": "allowed", "49": "denied", "50": "rejected"}
 _IMPLIED_BY: dict[str, tuple[str, ...]] = {
     **dict.fromkeys(TRANSPORTS, ("tp_dst",)),
     **dict.fromkeys(("icmp4", "icmp6", "icmp4.code == 0", "icmp6.code == 0"), ("icmp_type",)),
@@ -101,8 +100,8 @@ class OpenFlowRules:
         action, general = self._action(flow)
         stage = stage_of(self.dump, flow)
         conditions = self._conditions(flow) or [Condition(tr("any packet"))]
-        bit = _SETS_VERDICT.search(flow.actions) if holds_acls(stage) else None
-        verdict = _VERDICTS[bit[1]] if bit else ""
+        loads = _verdict_loads(self.dump.version or DEFAULT) if holds_acls(stage) else {}
+        verdict = next((verdict for load, verdict in loads.items() if load in flow.actions), "")
         if verdict:
             action = text_for(f"effect.general.{verdict}")
         row = self._with_origin(RuleRow(flow.priority, conditions, action, general), flow)
@@ -252,7 +251,8 @@ class OpenFlowRules:
         if answer := openflow_value(flow.actions):
             return answer, tr("replies to each with its address")
         actions = whole_actions(flow.actions)
-        if all(action.startswith(_CLEARS_VERDICT) for action in actions):  # and goes to no other table
+        verdicts, _ = openflow_bit(register_layout(self.dump.version or DEFAULT).acl_drop)
+        if all(action.startswith(f"load:0->{verdicts}") for action in actions):  # and goes to no other table
             actions = ["drop"]
         main = [action for action in actions if not _BOOKKEEPING.match(action)] or actions
         if len(main) > 1 and main[-1].startswith("resubmit"):
@@ -306,3 +306,11 @@ def _register_items(values: Sequence[tuple[FieldRef, Value]], context: MatchCont
         for field, value in values
         if context.register(str(field)) or field.name.startswith(("flags.", "ct_mark."))
     ]
+
+
+@cache
+def _verdict_loads(version: OvnVersion) -> dict[str, str]:
+    """Return the verdict of an ACL by the action that sets it."""
+    layout = register_layout(version)
+    bits = {layout.acl_allow: "allowed", layout.acl_drop: "denied", layout.acl_reject: "rejected"}
+    return {"load:0x1->{}[{}]".format(*openflow_bit(bit)): verdict for bit, verdict in bits.items()}

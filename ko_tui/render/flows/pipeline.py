@@ -81,7 +81,9 @@ class LogicalRules(Struct):
         stage = self._stage(flow)
         effect = stage.effect
         general = _general_action(stage)
-        text = with_values(effect.key, effect.text, parsed_actions(flow.actions, self.pipelines.version))
+        text = with_values(
+            effect.key, effect.text, parsed_actions(flow.actions, self.pipelines.version), stage.stage.layout
+        )
         if holds_acls(flow.stage):
             text = tr("no verdict") if effect.key == EffectKey.NO_RULE_IN_TIER else _REASON.sub("", text)
         is_taken = any(twin.uuid in self.pipelines.taken for twin in flows)
@@ -115,7 +117,7 @@ class LogicalRules(Struct):
             return [*parts, tr("matched by the traced packet")]
         if len(flows) > 1:
             parts.append(plural(len(flows), "{count:,} flow", "{count:,} flows"))
-        if len(set(map(hint_of, flows))) > 1:
+        if len({hint_of(flow, self.pipelines.version) for flow in flows}) > 1:
             parts.append(tr("new or established"))
         if len(_families(flows)) > 1:
             parts.append(tr("IPv4 or IPv6"))
@@ -195,7 +197,8 @@ class LogicalRules(Struct):
         )
 
     def _context(self, flow: Flow) -> MatchContext:
-        return MatchContext(self.pipelines.version, flow.stage, self.pipelines.names.for_match(flow.match))
+        version = self.pipelines.version
+        return MatchContext(version, flow.stage, self.pipelines.names.for_match(flow.match, version))
 
     def _stage(self, flow: Flow) -> ExplainedStage:
         return flow_as_stage(flow, self._context(flow))
@@ -216,7 +219,7 @@ def _tone(effect: StageEffect) -> Tone:
 
 
 def _conditions(flows: Sequence[Flow], context: MatchContext, *, is_default: bool) -> list[Condition]:
-    match = parse_or_none(without_hint(flows[0]), context.version)
+    match = parse_or_none(without_hint(flows[0], context.version), context.version)
     if match is None:
         return [Condition(flows[0].match)]
     families = _families(flows)

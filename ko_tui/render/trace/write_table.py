@@ -8,10 +8,10 @@ from rich.cells import cell_len
 from ko_tui.ovn.explain.dataflow import is_register
 from ko_tui.ovn.explain.flow_names import FlowName, value_name
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.releases import pipeline_of
 from ko_tui.ovn.explain.table_use import TableRef
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace.writes import Write, is_read_by_output
+from ko_tui.ovn.layout.releases import pipeline_of
 from ko_tui.render.explain.registers import table_label
 from ko_tui.render.folding import packed
 from ko_tui.render.glyphs import glyphs

@@ -13,8 +13,8 @@ from ko_tui.backend.model.flows.owners import FlowOwners, find_owners
 from ko_tui.backend.model.flows.pipeline import Pipelines, RuleTable, TracedFlows, uuid_of
 from ko_tui.backend.model.flows.subjects import Subjects, find_subjects, nodes_of_match
 from ko_tui.ovn.explain.objects import owner_label
-from ko_tui.ovn.explain.openflow.tables import table_numbers
 from ko_tui.ovn.explain.rules import Twins
+from ko_tui.ovn.layout.openflow_tables import table_numbers
 from ko_tui.render.flows.pipeline import LogicalRules, flows_of
 from ko_tui.render.flows.rows import Position
 from ko_tui.render.flows.traffic import nodes_read_text

@@ -11,7 +11,7 @@ from ko_tui.backend.access.cluster.cache import Cached
 from ko_tui.backend.model.flows.logical import DatapathInfo, logical_flows
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.register_map import RegisterUse, datapath_registers
-from ko_tui.ovn.explain.releases import infer_version, pipeline_of, pipeline_title
+from ko_tui.ovn.layout.releases import infer_version, pipeline_of, pipeline_title
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.explain.registers import register_rows
 from ko_tui.render.flows.tables import Card, card_lines, dotted

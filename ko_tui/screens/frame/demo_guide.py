@@ -7,7 +7,6 @@ lazy from ko_tui.screens.frame.worker import WorkerScreen
 
 FIRST_POD = "default/server"  # the cursor of Pods starts on it
 GUIDED_DESTINATION = "prod/api-6b9f7"
-GUIDED_REGISTER = "reg8[17]"
 
 Step = Literal["status", "pods", "form", "trace", "register", "rivals", "allowed", "step"]
 _HINTS: dict[Step, str] = {

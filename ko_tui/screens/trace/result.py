@@ -27,7 +27,6 @@ from ko_tui.render.trace.flow_code import stage_names
 from ko_tui.render.trace.watches import Watch, watchable_names
 from ko_tui.render.trace.whole_path import path_line
 from ko_tui.screens.flows.datapath_links import datapath_object
-from ko_tui.screens.frame.demo_guide import GUIDED_REGISTER
 from ko_tui.screens.frame.jumps import open_logical_flow, open_traced_flows
 from ko_tui.screens.frame.links import flow_object
 from ko_tui.screens.trace.fork import COPY_WIDTH
@@ -383,7 +382,7 @@ class TraceScreen(VerdictScreen):
         self.stepper.stop()
         self.stepper.find_facts()
         view.follow(Watch.of(view.rail.stages, view.current_number, name))
-        if name == GUIDED_REGISTER:
+        if name == view.rail.stages[view.current_number].stage.layout.acl_drop:
             self.show_hint("register")
 
     def action_endpoint(self, step: int) -> None:

@@ -3,7 +3,7 @@
 import shutil
 import subprocess
 
-from ko_tui.ovn.explain.releases import stage_position
+from ko_tui.ovn.layout.releases import stage_position
 from ko_tui.ovn.versions import nearest
 
 RELEASE = nearest(

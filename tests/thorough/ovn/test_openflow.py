@@ -20,8 +20,9 @@ from ko_tui.ovn.explain.openflow.release import (
     release_of_stages,
 )
 from ko_tui.ovn.explain.openflow.syntax import describe_actions
-from ko_tui.ovn.explain.openflow.tables import openflow_table, table_keys
-from ko_tui.ovn.explain.releases import infer_version, releases
+from ko_tui.ovn.explain.openflow.tables import openflow_table
+from ko_tui.ovn.layout.openflow_tables import table_keys
+from ko_tui.ovn.layout.releases import infer_version, releases
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump, parse_line, rates
 from ko_tui.ovn.output.lflow_list import parse_flows
 from ko_tui.ovn.output.ofproto_trace import OfVerdict, parse

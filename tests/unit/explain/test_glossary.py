@@ -8,7 +8,7 @@ from ko_tui.backend.commands.explain.terms import is_term
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.glossary import look_up, term_names
 from ko_tui.ovn.explain.register_history import register_history
-from ko_tui.ovn.explain.registers import all_fields
+from ko_tui.ovn.layout.registers import all_fields
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.texts.catalog import read_texts
 from tests.support.folders import FIXTURES

@@ -12,13 +12,13 @@ from ko_tui.ovn import DEMO, load_database
 from ko_tui.ovn.explain.demo_flows import demo_survey
 from ko_tui.ovn.explain.derived_terms import register_users
 from ko_tui.ovn.explain.register_map import RegisterUse, datapath_registers, register_map
-from ko_tui.ovn.explain.registers import all_fields, find_register
 from ko_tui.ovn.explain.stored_flows import stored_flows
 from ko_tui.ovn.explain.table_use import TableRef, scan_table
 from ko_tui.ovn.language.action_parser import parse as parse_actions
 from ko_tui.ovn.language.actions import Assign, ResultCall, walk
 from ko_tui.ovn.language.match import FieldRef, fields
 from ko_tui.ovn.language.match_parser import parse as parse_match
+from ko_tui.ovn.layout.registers import all_fields, find_register
 from ko_tui.ovn.output.lflow_list import Flow, StageFlows
 from ko_tui.render.explain.registers import register_map_lines
 from ko_tui.render.lines import plain

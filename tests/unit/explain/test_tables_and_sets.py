@@ -13,7 +13,7 @@ from ko_tui.backend.model.flows.named_sets import NamedSet, SetMember
 from ko_tui.cli.entry import main
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.releases import PIPELINES, releases
+from ko_tui.ovn.layout.releases import PIPELINES, releases
 from ko_tui.render.explain.named_sets import set_lines
 from ko_tui.render.lines import plain
 from tests.support.saved import open_model

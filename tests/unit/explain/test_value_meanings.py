@@ -5,9 +5,9 @@ import pytest
 from ko_tui.cli.entry import main
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.ovn.explain.match import MatchContext
-from ko_tui.ovn.explain.registers import all_fields
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.stage import register_value
+from ko_tui.ovn.layout.registers import all_fields
 from ko_tui.ovn.output.ovn_trace import parse
 from tests.unit.explain_fixtures import traces
 

@@ -6,13 +6,14 @@ import re
 import pytest
 
 from docs.ovn_for_humans import document
-from ko_tui.ovn.explain.catalogue import meaning_of, read_data
+from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.openflow.tables import openflow_table
-from ko_tui.ovn.explain.registers import find_register
-from ko_tui.ovn.explain.releases import infer_version, releases, stage_at, stages_at
 from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language import action_parser, symbols
 from ko_tui.ovn.language.action_forms import ALL_FORMS
+from ko_tui.ovn.layout.register_layout import register_data
+from ko_tui.ovn.layout.registers import find_register
+from ko_tui.ovn.layout.releases import infer_version, releases, stage_at, stages_at
 from ko_tui.ovn.versions import KNOWN, nearest
 from ko_tui.texts.catalog import read_texts
 from ko_tui.texts.i18n import pick_language, translate
@@ -81,7 +82,7 @@ def test_every_register_is_found_where_its_release_keeps_it():
             if not found:
                 continue
             version = nearest(build.lstrip("v"))
-            entry = read_data("registers")[row[0]]
+            entry = register_data()[row[0]]
             stage = (entry.get("stages") or ["ls_" if entry["scope"] == "switch" else ""])[0]
             scope = entry["scope"]
             register = find_register(found[0], version=version, scope=scope, stage=stage)

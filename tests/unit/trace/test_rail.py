@@ -18,10 +18,10 @@ from ko_tui.ovn.effects import Basis, Part
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import find_setter, find_uses, registers_read, registers_set
 from ko_tui.ovn.explain.model import Remark, Weight
-from ko_tui.ovn.explain.registers import all_fields
-from ko_tui.ovn.explain.releases import releases
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.rail import Rail, RailRow, make_rail
+from ko_tui.ovn.layout.registers import all_fields
+from ko_tui.ovn.layout.releases import releases
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain

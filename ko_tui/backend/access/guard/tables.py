@@ -1,16 +1,35 @@
 """The allow lists of the guard: those of ``allowed.toml``, and the scripts that read drops and firewalls."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from msgspec import Struct
 
 from ko_tui.backend.access.guard import capture, probe
 from ko_tui.backend.access.guard.arguments import OptionPatterns
+from ko_tui.ovn.layout.register_layout import openflow_bit, register_layout
+from ko_tui.ovn.versions import KNOWN
 from ko_tui.util.data_files import load_toml
 
 _ALLOWED = load_toml(Path(__file__).with_name("allowed.toml"))
+
+
+def _one_of(patterns: Iterable[object]) -> str:
+    """Return a pattern for Python, grep and sed that matches any of these."""
+    first, *others = sorted(set(map(str, patterns)))
+    return f"({'|'.join([first, *others])})" if others else first
+
+
+# The scripts are the same for all releases of OVN, so they have the registers of each.
+_LAYOUTS = [register_layout(version) for version in KNOWN]
+HINT_REGISTER = _one_of(layout.hint_drop.partition("[")[0] for layout in _LAYOUTS)
+_HINT_FIELD = _one_of(openflow_bit(layout.hint_drop)[0] for layout in _LAYOUTS)
+_DENIALS = {openflow_bit(bit) for layout in _LAYOUTS for bit in (layout.acl_drop, layout.acl_reject)}
+_VERDICT_FIELD = _one_of(field for field, _ in _DENIALS)
+_DENIAL = _one_of(
+    f"{name}.{_one_of(bit for field, bit in _DENIALS if field == name)}." for name, _ in _DENIALS
+)
 
 
 def _read_word_sets(table: str) -> dict[str, frozenset[str]]:
@@ -77,11 +96,11 @@ _LOGGED = "controller.userdata=00.00.00.07.00.00.00.00.0[12][^ ]*"  # an ACL tha
 _SAMPLED = "sample.[^)]*.$"  # in place of a drop, while OVN's drop sampling is on
 # ovn-controller sends another packet instead: an ARP or ND request (00, 09), an ICMP error (0a, 0e, 14), a TCP reset
 # (0b), or the reply to a rejected packet (16). These are the opcodes of include/ovn/actions.h.
-_REPLACED = "(load:0->NXM_NX_XXREG0[^,]*,)?controller.userdata=00.00.00.(0[09abe]|14|16)[^ ]*"
+_REPLACED = f"(load:0->{_HINT_FIELD}[^,]*,)?controller.userdata=00.00.00.(0[09abe]|14|16)[^ ]*"
 DROP_ACTIONS = (
-    f"(drop|{_SAMPLED}|load:0x1->(NXM_NX_REG10.12.|OXM_OF_PKT_REG4.(49|50).)|{_LOGGED}|{_REPLACED}"
+    f"(drop|{_SAMPLED}|load:0x1->(NXM_NX_REG10.12.|{_DENIAL})|{_LOGGED}|{_REPLACED}"
     f"|ct.commit,[^ ]*load:0x1->NXM_NX_CT_(MARK|LABEL).0...(,{_LOGGED}|,{_SAMPLED}|,{_REPLACED})?$"  # blocked too
-    f"|(load:0->OXM_OF_PKT_REG4[^,]*,?)+({_SAMPLED})?$)"  # default_acl_drop: no verdict, and no further table
+    f"|(load:0->{_VERDICT_FIELD}[^,]*,?)+({_SAMPLED})?$)"  # default_acl_drop: no verdict, and no further table
 )
 DROPPING = (
     "sh",
@@ -92,7 +111,7 @@ DROPPING = (
     '{ d 0 "$1" | { d 1 "$1"; cat; } | { d 2 "$1"; cat; } | { d 3 "$1"; cat; }; } '
     f'| grep -E "^complete|actions={DROP_ACTIONS}" '
     '| sed -E "s/^ cookie=0x0,.* n_packets=0,.*/cookie=0\\/-1/; '
-    "s/^.*, n_packets=0,.*[ ,]((reg0|ct_mark)=0x[0-9a-f]+.0x[0-9a-f]+),.*/\\1/; "
+    f"s/^.*, n_packets=0,.*[ ,](({HINT_REGISTER}|ct_mark)=0x[0-9a-f]+.0x[0-9a-f]+),.*/\\1/; "
     's/^.* (table=[0-9]+), n_packets=0,.*/\\1/" | sort -u; ovs-ofctl --timeout=60 dump-tables br-int; '
     "{ ovs-appctl --timeout=30 coverage/show; ovs-appctl --timeout=30 dpctl/show -s; } "
     '| grep -E "^(datapath_drop|drop_action|conntrack_full)|^(netdev|system)@|^  (port|lookups)|dropped:[1-9]"; '
@@ -125,9 +144,8 @@ FAULT_COUNTERS = (
 COMPLETE = frozenset(f"complete {number}" for number in range(4))
 ALL_FLOWS = "cookie=0/0"
 OWN_FLOWS = "cookie=0/-1"  # flows of ovn-controller that have no logical flow
-_SELECTOR = (
-    rf"({ALL_FLOWS}|{OWN_FLOWS}|table=[0-9]{{1,3}}|(reg0|ct_mark)=0x[0-9a-f]{{1,8}}/0x[0-9a-f]{{1,8}})"
-)
+_MARK = f"({HINT_REGISTER}|ct_mark)=0x[0-9a-f]{{1,8}}/0x[0-9a-f]{{1,8}}"
+_SELECTOR = rf"({ALL_FLOWS}|{OWN_FLOWS}|table=[0-9]{{1,3}}|{_MARK})"
 
 # Until 1.17, the image has no nft. This requests two kinds of dumps from NETLINK_NETFILTER, and prints them in hex.
 # The first line is the reply to NFT_MSG_GETTABLE (1). Then, for IPv4, IPv6 and each table in the argument, a line has

@@ -14,7 +14,6 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.base import DEFAULT_VPC
 from ko_tui.backend.model.facts import kernel_counters
 from ko_tui.backend.model.facts.drop_counters import (
-    LOG_TO_PHY,
     NO_COOKIE,
     PORT_SECURITY_ACTIONS,
     TABLE_MISS,
@@ -40,12 +39,14 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.row_owners import find_owner
 from ko_tui.ovn.explain.trace.reasons import drop_text
+from ko_tui.ovn.layout.openflow_tables import table_numbers
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.reason import Reason, SwitchReason
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
@@ -114,13 +115,14 @@ class _KnownOwners(Explanations[ObjectRef | None]):
 class RuleResolver:
     """Maps OpenFlow flows to their rules. Call :meth:`load` with the flows first."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: Cluster, version: OvnVersion = DEFAULT) -> None:
         self._cluster = cluster
         self._rows = CookieRows.of(cluster)
         self._datapaths: dict[int, DatapathInfo] = {}
         self._owners: dict[str, ObjectRef | None] = {}
         self._cookies_without_row: set[str] = set()
         self._shared: SharedFlows | None = None
+        self._version = version
 
     def load(self, flows: Iterable[OpenFlow]) -> None:
         """Read the database rows behind these flows. Raises ClusterError."""
@@ -202,8 +204,10 @@ class RuleResolver:
         name = stage_name(row)
         match = str(row["match"])
         datapath_name = datapath.name if datapath else ""
-        reason = reason_of(name, match, str(row["actions"]))
-        stage = Stage(int(row["table_id"]), name, match=match, priority=int(row["priority"]))
+        reason = reason_of(name, match, str(row["actions"]), self._version)
+        stage = Stage(
+            int(row["table_id"]), name, match=match, priority=int(row["priority"]), version=self._version
+        )
         text = drop_text(stage, datapath_name, str(row["pipeline"]), reason)
         if name == "lr_in_arp_request" and datapath_name != DEFAULT_VPC:
             # Since Kube-OVN 1.15, the last route of a custom VPC leads to the router itself.
@@ -277,7 +281,7 @@ class RuleResolver:
         )
         where = f"{datapath.name if datapath else ''} {port}".strip()
         is_without_row = flow.actions == "drop" and flow.cookie in self._cookies_without_row
-        reason = _physical_reason(flow)
+        reason = _physical_reason(flow, self._version)
         reason = SwitchReason.NO_ROW if is_without_row and reason not in ROUTINE_REASONS else reason
         return DropRule(
             where or BRIDGE,
@@ -293,8 +297,8 @@ def stand_in_flow(cookie: str, datapath_key: int) -> OpenFlow:
     return OpenFlow("", cookie, 0, 0, f"metadata={datapath_key:#x}", "drop")
 
 
-def _physical_reason(flow: OpenFlow) -> str:
-    """Return why a flow without a logical flow drops. Most table numbers differ by release, so its match decides."""
+def _physical_reason(flow: OpenFlow, version: OvnVersion) -> str:
+    """Return why a flow without a logical flow drops."""
     if flow.priority == TABLE_MISS:
         return Reason.IMPLICIT
     if is_foreign_drop(flow):
@@ -308,7 +312,8 @@ def _physical_reason(flow: OpenFlow) -> str:
         return Reason.EXPLICIT
     if not flow.table:
         return SwitchReason.UNKNOWN_PORT
-    return SwitchReason.NO_INTERFACE if flow.table >= LOG_TO_PHY else SwitchReason.NO_LOCAL_PORT
+    is_after_egress = flow.table >= table_numbers(version)["save_inport"]
+    return SwitchReason.NO_INTERFACE if is_after_egress else SwitchReason.NO_LOCAL_PORT
 
 
 def _is_resolved(owner: ObjectRef | None) -> bool:

@@ -13,9 +13,9 @@ from msgspec import Struct
 from ko_tui.backend.commands.explain.result import ExplainResult
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.releases import stage_position
 from ko_tui.ovn.language import action_parser, actions, match_parser
 from ko_tui.ovn.language.lexer import LanguageError
+from ko_tui.ovn.layout.releases import stage_position
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible

@@ -70,7 +70,7 @@ def compare_files(
 def _first_trace(name: str, text: str, version: OvnVersion | None) -> ExplainedTrace:
     for kind, section in split_outputs(text):
         if kind == "trace":
-            return explain_trace(ovn_trace.parse(section.text), version=version)
+            return explain_trace(ovn_trace.parse(section.text, version), version=version)
     raise UsageError(
         tr("{name} contains no trace.", name=name), tr("--compare needs two outputs of ovn-trace.")
     )

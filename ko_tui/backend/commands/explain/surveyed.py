@@ -16,7 +16,7 @@ from ko_tui.ovn.explain.glossary import REGISTERS, Term
 from ko_tui.ovn.explain.numbered_tables import numbered_tables
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.pipeline_tables import list_pipeline
-from ko_tui.ovn.explain.releases import PIPELINES
+from ko_tui.ovn.layout.releases import PIPELINES
 from ko_tui.ovn.output.lflow_list import Flow
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.texts.i18n import N_, tr

@@ -208,7 +208,8 @@ def _explain_output(
 ) -> SectionContent | None:
     match kind:
         case "trace":
-            return explain_trace(ovn_trace.parse(section.text), version=context.version, names=context.names)
+            trace = ovn_trace.parse(section.text, context.version)
+            return explain_trace(trace, version=context.version, names=context.names)
         case "flows":
             return _explain_flows(section.text, context.version)
         case "state":

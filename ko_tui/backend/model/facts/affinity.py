@@ -10,14 +10,14 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.model.facts.nodes import TIMEOUT, node_fact
 from ko_tui.backend.model.model import Model
-from ko_tui.ovn.explain.openflow.tables import table_numbers
+from ko_tui.ovn.layout.openflow_tables import table_numbers
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump
 from ko_tui.ovn.ovs_flow import match_fields, matched_transport
 from ko_tui.ovn.packet import Packet, with_port
 from ko_tui.ovn.versions import nearest
 from ko_tui.util.regex import regex
 
-_LOAD = regex(r"load:(0x[0-9a-f]+|0)->NXM_NX_(?:(REG4)\[\]|XXREG\d\[(0|64)\.\.\d+\]|REG\d\[0\.\.15\])")
+_LOAD = regex(r"load:(0x[0-9a-f]+|0)->NXM_NX_(?:(REG\d)\[\]|XXREG\d\[(0|64)\.\.\d+\]|REG\d\[\d+\.\.\d+\])")
 
 
 def learned_endpoint(model: Model, node: str, packet: Packet, release: str) -> str:

@@ -20,7 +20,7 @@ from ko_tui.backend.model.flows.subjects import nodes_of_match
 from ko_tui.backend.model.node_limit import MAX_NODES
 from ko_tui.backend.model.unread import read_or
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.openflow.tables import table_numbers
+from ko_tui.ovn.layout.openflow_tables import table_numbers
 from ko_tui.ovn.output.dump_flows import Rate, Traffic, logical_keys, parse_dump, rates, total_traffic
 from ko_tui.util.clock import now
 

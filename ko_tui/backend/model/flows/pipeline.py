@@ -11,9 +11,9 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.model.names.trace_names import trace_names
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.rule_groups import RuleGroup, RuleShape, group_rules
 from ko_tui.ovn.explain.rules import Twins, holds_acls, is_own_acl, merge_twins, rule_shape
+from ko_tui.ovn.layout.releases import infer_version
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.lflow_list import StageFlows
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
@@ -61,15 +61,17 @@ class Pipelines(Struct, frozen=True):
         """Return the tables with only the flows whose lines pass a test, and without those that become empty."""
         tables = []
         for table in self.tables:
-            groups = [kept for group in table.groups for kept in _matching(group, test)]
+            groups = [kept for group in table.groups for kept in _matching(group, test, self.version)]
             if groups:
                 tables.append(_with_groups(table, groups, self.taken))
         return tables
 
 
-def _matching(group: RuleGroup[Twins], test: Callable[[bytes], object]) -> list[RuleGroup[Twins]]:
+def _matching(
+    group: RuleGroup[Twins], test: Callable[[bytes], object], version: OvnVersion
+) -> list[RuleGroup[Twins]]:
     rules = [kept for twins in group.rules if (kept := tuple(filter(test, twins)))]
-    return [group] if rules == group.rules else group_rules(rules, rule_shape)
+    return [group] if rules == group.rules else group_rules(rules, lambda rule: rule_shape(rule, version))
 
 
 def uuid_of(line: bytes) -> str:
@@ -81,10 +83,10 @@ def _is_taken(rule: Twins, taken: frozenset[str]) -> bool:
     return bool(taken) and any(uuid_of(line) in taken for line in rule)
 
 
-def _grouped(rules: Sequence[Twins], taken: frozenset[str]) -> list[RuleGroup[Twins]]:
+def _grouped(rules: Sequence[Twins], taken: frozenset[str], version: OvnVersion) -> list[RuleGroup[Twins]]:
     """Return the rules in groups. One that a traced packet matched stays by itself."""
     return group_rules(
-        rules, lambda rule: RuleShape((), (), rule) if _is_taken(rule, taken) else rule_shape(rule)
+        rules, lambda rule: RuleShape((), (), rule) if _is_taken(rule, taken) else rule_shape(rule, version)
     )
 
 
@@ -136,7 +138,7 @@ def build_pipelines(
         is_idle = all(line.endswith(b"action=(next;)") for line in stage.lines)
         table = RuleTable[Twins](stage.pipeline, stage.table, stage.stage, (), 0, is_idle=is_idle)
         rules = merge_twins(stage.stage, stage.lines, version, names)
-        tables.append(_with_groups(table, _grouped(rules, taken), taken))
+        tables.append(_with_groups(table, _grouped(rules, taken, version), taken))
     return Pipelines(tables, version, names, taken)
 
 

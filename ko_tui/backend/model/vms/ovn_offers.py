@@ -11,15 +11,17 @@ from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.model import NORTHBOUND, Model
 from ko_tui.backend.model.vms.settings import Origin, Settings, is_default_route
 from ko_tui.ovn.addresses import canonical_text, in_family, in_networks, split_addresses
+from ko_tui.ovn.layout.register_layout import register_layout
 from ko_tui.ovn.ovsdb.rows import Row, many
+from ko_tui.ovn.versions import DEFAULT
 lazy from ko_tui.ovn.language.action_parser import parse
 
 _COLUMNS = {4: "dhcpv4_options", 6: "dhcpv6_options"}
 _REQUIRED_OPTIONS = {4: {"server_id", "server_mac", "lease_time"}, 6: {"server_id"}}
 _NOT_IN_ACTIONS = ("server_mac", "dhcpv6_stateless", "fqdn")
 _ACTIONS = {
-    4: "reg0[3] = put_dhcp_opts(offerip = 0.0.0.0, {} = {});",
-    6: "reg0[3] = put_dhcpv6_opts({} = {});",
+    4: "put_dhcp_opts(offerip = 0.0.0.0, {} = {});",
+    6: "put_dhcpv6_opts({} = {});",
 }
 _QUERIES = (
     RowQuery("nb", "DHCP_Options", ("_uuid", "cidr", "options")),
@@ -52,8 +54,9 @@ def ovn_offer(model: Model, port: Endpoint, family: int) -> Settings:
         return Settings(family, Origin.NONE, other_cidr=row["cidr"] or '""')
     if row and (missing := _REQUIRED_OPTIONS[family].difference(options)):
         return Settings(family, Origin.NONE, missing_options=", ".join(sorted(missing)))
+    action = f"{register_layout(DEFAULT).dhcp_result} = {_ACTIONS[family]}"
     for name, value in options.items():
-        if name not in _NOT_IN_ACTIONS and not _is_valid(_ACTIONS[family].format(name, value)):
+        if name not in _NOT_IN_ACTIONS and not _is_valid(action.format(name, value)):
             return Settings(family, Origin.NONE, invalid_option=f"{name}={value}")
     offer = _ipv4_offer(port, options) if family == 4 else _ipv6_offer(model, port, options)
     return offer or Settings(family, Origin.PHYSICAL if port.vlan else Origin.NONE)

@@ -121,14 +121,17 @@ class Passage:
     def next_hop(self) -> str:
         """The address to which the first router sends it; "" if it does not get that far."""
         resolving = (step for step in self.steps if step.flow and step.flow.name == "lr_in_arp_resolve")
-        return next((hop for step in resolving for hop in next_hop_of(step.state).values()), "")
+        return next(
+            (hop for step in resolving for hop in next_hop_of(step.state, step.visited.layout).values()), ""
+        )
 
     @property
     def unresolved_hop(self) -> tuple[str, str] | None:
         """The router and the next hop for which it has to send an ARP or ND request."""
         for before, step in pairwise(self.steps):
             if mac(step.state["eth.dst"]) == ASSUMED_MAC != mac(before.state["eth.dst"]):
-                return next(((before.datapath.name, hop) for hop in next_hop_of(before.state).values()), None)
+                hops = next_hop_of(before.state, before.visited.layout).values()
+                return next(((before.datapath.name, hop) for hop in hops), None)
         return None
 
     @property

@@ -29,7 +29,7 @@ from ko_tui.backend.paths.diagnosis.bindings import exit_port
 from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
 from ko_tui.backend.paths.diagnosis.route_rules import diverting_route
-from ko_tui.backend.paths.diagnosis.service_rules import STATELESS_ACTION
+from ko_tui.backend.paths.diagnosis.traced_packet import skips_conntrack
 from ko_tui.backend.paths.faults import PathUnread
 from ko_tui.backend.paths.hops import Hop, NextStep, physical_route
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
@@ -226,7 +226,7 @@ def ignored_reply(reply: Leg, request: Leg) -> Hop | None:
     if request.connections is None or address in (source, request.traced.last_address()):
         return None
     for stage in reversed(reply.flows.stages):
-        if STATELESS_ACTION in stage.stage.actions:
+        if skips_conntrack(stage.stage):
             why = tr(
                 "an allow-stateless ACL of {switch} ({match}) makes it skip NAT, so it comes from {source}, "
                 "not {address}",

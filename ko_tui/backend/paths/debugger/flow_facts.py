@@ -12,10 +12,10 @@ from ko_tui.ovn.explain.flow_names import find_names
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.register_map import REGISTER_MARKS, RegisterUse, register_map
-from ko_tui.ovn.explain.releases import pipeline_of
 from ko_tui.ovn.explain.table_use import TableRef, scan_table
 from ko_tui.ovn.explain.trace.match_clauses import alternatives
 from ko_tui.ovn.language.match import AddressSet, Expression
+from ko_tui.ovn.layout.releases import pipeline_of
 from ko_tui.ovn.simulate.clauses import judge
 from ko_tui.ovn.simulate.flow_columns import BODY_DECODER, ORIGIN_DECODER
 from ko_tui.ovn.simulate.rivals import Rival
@@ -46,7 +46,9 @@ class FlowFacts(Struct, frozen=True):
 
     def context(self, stage: ExplainedStage) -> MatchContext:
         """Return what decides the meaning of the names in a stage."""
-        return MatchContext(self.version, stage.stage.name, self.names.for_match(stage.stage.match))
+        return MatchContext(
+            self.version, stage.stage.name, self.names.for_match(stage.stage.match, self.version)
+        )
 
     def register_use(self, stage: ExplainedStage, name: str) -> RegisterUse | None:
         """Return the tables of a stage's pipeline that use a register in the same meaning; None if they are unknown."""
@@ -111,7 +113,7 @@ def _sets(
     }
     for (kind, reference), match in matches.items():
         name = reference[1:]
-        owners = names.for_match(match)
+        owners = names.for_match(match, southbound.version)
         if kind == "group" and (ports := ports_of(name)):
             members = [SetMember(port, names.port(port)) for port in ports]
             yield reference, NamedSet("port_group", name, members, owners.port_group(name))

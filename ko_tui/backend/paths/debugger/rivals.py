@@ -126,7 +126,7 @@ def _listed(rival: Rival, names: ObjectNames) -> ListedFlow:
         flow.actions_text,
         flow.uuid[:8],
     )
-    stage = flow_as_stage(row, MatchContext(version, flow.name, names.for_match(flow.match)))
+    stage = flow_as_stage(row, MatchContext(version, flow.name, names.for_match(flow.match, version)))
     return ListedFlow(rival, stage, verdict_of(flow.name, flow.actions_text, version), rival.reasons(names))
 
 

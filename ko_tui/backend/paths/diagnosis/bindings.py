@@ -17,7 +17,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.explain.model import ExplainedTrace, Waypoint
-from ko_tui.ovn.explain.releases import infer_version
+from ko_tui.ovn.layout.releases import infer_version
 from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.output.trace_model import Block, Outcome, Trace
 from ko_tui.ovn.packet import host_of

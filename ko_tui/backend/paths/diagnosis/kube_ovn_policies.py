@@ -10,7 +10,7 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
 # ovn-northd puts a hint before the match of an ACL.
-_HINTED = regex(r"reg0\[\d+\] == 1 && \((.*)\)|\(reg0\[\d+\] == 1\) && (.*)")
+_HINTED = regex(r"reg\d\[\d+\] == 1 && \((.*)\)|\(reg\d\[\d+\] == 1\) && (.*)")
 
 
 def explain_private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, mention_peer: bool = True) -> str:

@@ -39,16 +39,17 @@ from ko_tui.backend.paths.diagnosis.service_faults import (
     UnusedClusterIp,
 )
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding, packet_path
-from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
+from ko_tui.backend.paths.diagnosis.traced_packet import (
+    WORKLOAD_KINDS,
+    TracedPacket,
+    skips_conntrack,
+    translates_destination,
+)
 from ko_tui.ovn.addresses import canonical_text, in_networks, split_list
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, host_of, split_port
 from ko_tui.ovn.reason import Reason
-
-STATELESS_ACTION = (
-    "reg0[16] = 1;"  # an allow-stateless ACL: the packet skips conntrack and the load balancers
-)
 
 
 def stale_endpoint(trace: TracedPacket, model: Model) -> Fault | None:
@@ -182,7 +183,7 @@ def no_load_balancer(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a connection to a Service that no load balancer translates, and that no node can translate either."""
     if not trace.stays_untranslated:
         return None
-    if STATELESS_ACTION in trace.flows.trace.actions:
+    if any(skips_conntrack(stage) for _, stage in trace.flows.trace.stages()):
         return StatelessAcl(trace.destination.key, trace.packet.ip_dst, trace.source.switch)
     has_no_route = trace.reason is Reason.RESOLVE and router_with_own_next_hop(trace, model)
     is_lost = trace.goes_to_physical_network or trace.flows.effect is Effect.STOPS or has_no_route

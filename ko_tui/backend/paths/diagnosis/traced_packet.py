@@ -19,10 +19,8 @@ from ko_tui.ovn.explain.trace.verdict import egress_port, main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import Outcome, Stage
 from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.reason import Reason
-from ko_tui.util.regex import regex
 
 WORKLOAD_KINDS = ("pod", "vm", "attachment")
-SETS_NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")
 _LOAD_BALANCER_STAGES = ("ls_in_lb", "lr_in_dnat")
 
 
@@ -142,7 +140,8 @@ class TracedPacket(Struct, frozen=True, dict=True):
     def is_for_node_itself(self) -> bool:
         """Whether the packet is for a node's own address: the node is the next hop, or a policy routes it so."""
         stages = self.flows.stages
-        hops = [hop for step in stages if (hop := step.packet.get("reg0") or step.packet.get("xxreg0"))]
+        values = (map(step.packet.get, step.stage.layout.next_hops) for step in stages)
+        hops = [hop for ipv4, ipv6 in values if (hop := ipv4 or ipv6)]
         if hops and hops[-1] in (self.last_packet.get("ip4.dst"), self.last_packet.get("ip6.dst")):
             return True
         policies = (step.stage for step in stages if step.stage.name == "lr_in_policy")
@@ -207,11 +206,18 @@ def has_several_hops(stage: Stage) -> bool:
     return stage.name == "lr_in_policy" and any("select(" in action for action in stage.actions)
 
 
+def skips_conntrack(stage: Stage) -> bool:
+    """Return whether an allow-stateless ACL makes the packet skip conntrack and the load balancers in a stage."""
+    return f"{stage.layout.acl_stateless} = 1;" in stage.actions
+
+
 def chosen_hop(stage: Stage) -> str:
     """Return the next hop that a route or a router policy sets; "" for other flows."""
     if stage.name not in ("lr_in_ip_routing", "lr_in_policy"):
         return ""
-    return next((match[1] for action in stage.actions if (match := SETS_NEXT_HOP.search(action))), "")
+    return next(
+        (match[1] for action in stage.actions if (match := stage.layout.sets_next_hop.search(action))), ""
+    )
 
 
 def translates_destination(stage: Stage) -> bool:

@@ -3,6 +3,7 @@
 A snapshot can be traced only this way. On a live cluster it spares the pod of the database leader.
 """
 
+import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -26,7 +27,6 @@ from ko_tui.backend.paths.diagnosis.bindings import (
     stop_where_misrouted,
 )
 from ko_tui.backend.paths.diagnosis.doubts import EqualPriority
-from ko_tui.backend.paths.diagnosis.traced_packet import SETS_NEXT_HOP
 from ko_tui.backend.paths.trace.model import Leg, TraceFailedError, TracePlan
 from ko_tui.backend.paths.trace.sender_port import sender_port_error
 from ko_tui.errors import KoError
@@ -35,6 +35,7 @@ from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace.explain import explain_trace
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.verdict import headline, main_outcome
+from ko_tui.ovn.layout.register_layout import register_layout
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.reason import Reason
@@ -50,7 +51,6 @@ from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 
-_ECMP_GROUP = regex(r"reg8\[0\.\.15\] == (\d+)")
 _PREFIX = regex(r"[\da-f.:]+/\d+")
 _WITH_TEXTS = ContextVar("with_texts", default=True)
 
@@ -273,15 +273,16 @@ def equal_priorities(simulator: Simulator, simulation: Simulation) -> Iterator[E
 
 def _routes_of_group(member: CompiledFlow) -> list[str]:
     """Return the prefixes of the routes that select the ECMP group of a flow. Each should have its own group."""
-    group = _ECMP_GROUP.match(member.match)
+    register = register_layout(member.stage.scope.version).ecmp_group
+    group = re.match(rf"{re.escape(register)} == (\d+)", member.match)
     if group is None or member.name != "lr_in_ip_routing_ecmp":
         return []
     table = member.stage
     routing = table.index.stage(table.datapath, table.pipeline, table.table - 1)
-    matches = (flow.match for flow in routing.flows if f"reg8[0..15] = {group[1]};" in flow.actions_text)
+    matches = (flow.match for flow in routing.flows if f"{register} = {group[1]};" in flow.actions_text)
     return sorted({prefix for match in matches for prefix in _PREFIX.findall(match)})
 
 
 def _describe_choice(flow: CompiledFlow) -> str:
-    hop = SETS_NEXT_HOP.search(flow.actions_text)
+    hop = register_layout(flow.stage.scope.version).sets_next_hop.search(flow.actions_text)
     return tr("next hop {address} ({match})", address=hop[1], match=flow.match) if hop else flow.match

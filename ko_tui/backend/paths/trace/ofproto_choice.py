@@ -1,5 +1,6 @@
 """Repeat the logical trace's choice of a backend or a next hop, where the switch would choose by a hash."""
 
+import re
 from itertools import pairwise
 
 from msgspec.structs import replace
@@ -8,9 +9,7 @@ from ko_tui.backend.model.facts.services import load_balancer_backends
 from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.packet import IP_PROTOCOLS, Packet, host_of, is_address, split_port
-from ko_tui.util.regex import regex
 
-_ECMP_MEMBER = regex(r"reg8\[16\.\.31\] == (\d+)")
 _FIRST_BUCKET = 0x10000  # the lowest bits select the bucket, and a hash of 0 counts as not computed
 
 
@@ -20,7 +19,8 @@ def hash_of_next_hop(leg: Leg, flow_uuid: str) -> tuple[int, str] | None:
     Open vSwitch assigns hashes to buckets of equal weight in turn. OVN numbers the members from 1.
     """
     for choice, chosen in pairwise(step.stage for step in leg.flows.stages):
-        if choice.uuid == flow_uuid and (member := _ECMP_MEMBER.search(chosen.match)):
+        pattern = rf"{re.escape(chosen.layout.ecmp_member)} == (\d+)"
+        if choice.uuid == flow_uuid and (member := re.search(pattern, chosen.match)):
             return _FIRST_BUCKET + int(member[1]) - 1, chosen.uuid
     return None
 

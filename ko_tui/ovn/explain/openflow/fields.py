@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from functools import lru_cache
 
 from ko_tui.ovn.explain.match import MatchContext
-from ko_tui.ovn.explain.registers import RegisterField
 from ko_tui.ovn.explain.values import ADDRESS_KINDS, parse_ct_state
 from ko_tui.ovn.language.lexer import Format, parse_number, prefix_mask
 from ko_tui.ovn.language.match import Compare, Constant, Expression, FieldRef, Not, StringConstant
 from ko_tui.ovn.language.symbols import table
+from ko_tui.ovn.layout.registers import RegisterField
 from ko_tui.ovn.ovs_flow import match_fields, split_actions
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.util.regex import regex
@@ -44,6 +44,7 @@ _RENAMED = {"ip.src": "ip4.src", "ip.dst": "ip4.dst", "ip.tos": "ip.dscp", "eth.
 _WHOLE_MASKS = {"ip.dscp": "/0x3f", "tun_id": "/0xffffff"}
 _FIELD = regex(r"(?s)(?:[no]xm_(?:of|nx)_)?(.*?)(?:\[(\d{0,3})(?:\.\.(\d{1,3}))?\])?$")
 _NORTHD_REGISTER = regex(r"x*reg\d\b")
+_WIDEST_REGISTER = regex(r"xxreg[01]")
 _HAS_BITS = regex(r"x*reg\d|flags|ct_mark|ct_label|vlan\.tci")
 _ASSIGNMENTS = (
     regex(r"(?:load|set_field):(?P<value>.+)->(?P<field>.+)"),
@@ -186,6 +187,6 @@ def _masked_values(
 
 def _constant(field: FieldRef, value: int, context: OpenFlowContext) -> Constant:
     """Return a number in the notation of its field: an address as an address."""
-    kind = "ipv6" if str(field) in ("xxreg0", "xxreg1") else context.kind(str(field))
+    kind = "ipv6" if _WIDEST_REGISTER.fullmatch(str(field)) else context.kind(str(field))
     notation, width = ADDRESS_KINDS.get(kind, (Format.DECIMAL, _DECIMAL_BITS))
     return Constant(value, notation if value.bit_length() <= width else Format.HEXADECIMAL)

@@ -4,13 +4,9 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from typing import NamedTuple
 
-from ko_tui.ovn.explain.openflow.tables import (
-    INTEGRATION_BRIDGE,
-    last_router_stage,
-    openflow_table,
-    table_numbers,
-)
-from ko_tui.ovn.explain.releases import stage_position
+from ko_tui.ovn.explain.openflow.tables import INTEGRATION_BRIDGE, last_router_stage, openflow_table
+from ko_tui.ovn.layout.openflow_tables import table_numbers
+from ko_tui.ovn.layout.releases import stage_position
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.output.ofproto_trace import OfRule
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
@@ -21,7 +17,6 @@ FlowOrLookup = OpenFlow | OfRule
 
 _LIKELIEST_FIRST = (DEFAULT, *reversed(KNOWN))
 _RESUBMIT = regex(r"\bresubmit\(,(\d+)\)")
-_PORT_SECURITY_TABLES = range(73, 76)  # since 22.12; every packet that a pod sends is looked up there
 _MAX_CONTROLLER_PRIORITY = 1000  # only flows that implement a logical flow have a higher one
 _MANY_TABLES = 40  # with more tables than this, a known release would have been recognized
 # Actions that only one table has, or that only lead "to" one. Each group is named after a part of that table's name.
@@ -63,7 +58,9 @@ def release_by_exits(flows: Iterable[FlowOrLookup]) -> OvnVersion | None:
     flows = list(flows)
     jumps = _jumps(flows)
     fitting = [version for version in KNOWN if not _exits(version).isdisjoint(jumps)]
-    if "22.03" in fitting and not any(flow.table in _PORT_SECURITY_TABLES for flow in flows):
+    # Since 22.12, every packet that a pod sends is looked up in the tables of port security.
+    port_security = {number for key, number in table_numbers("22.12").items() if "port_sec" in key}
+    if "22.03" in fitting and not any(flow.table in port_security for flow in flows):
         return "22.03"
     return next((version for version in fitting if version != "22.03"), None)
 

@@ -1,16 +1,16 @@
-"""What the OpenFlow tables of the integration bridge are for, in each OVN release (``data/oftables.toml``)."""
+"""What the OpenFlow tables of the integration bridge are for, in each OVN release."""
 
 from functools import cache
 
 from msgspec import Struct
 
-from ko_tui.ovn.explain.catalogue import meaning_of, read_data, section_text
-from ko_tui.ovn.explain.releases import stage_at, stages_at
-from ko_tui.ovn.versions import DEFAULT, OvnVersion, is_within
+from ko_tui.ovn.explain.catalogue import meaning_of, section_text
+from ko_tui.ovn.layout.openflow_tables import pipeline_lengths, table_keys, table_numbers
+from ko_tui.ovn.layout.releases import stage_at, stages_at
+from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.i18n import tr
 
 INTEGRATION_BRIDGE = "br-int"
-_MAX_LOGICAL_TABLES = 64
 _DATAPATH_KINDS = {True: ("router",), False: ("switch",), None: ("switch", "router")}
 
 
@@ -63,26 +63,8 @@ def stage_titles(stages: tuple[str, ...]) -> str:
 
 
 @cache
-def table_keys(version: OvnVersion) -> dict[int, str]:
-    """Return the key of each table number. ``ingress`` and ``egress`` are the first tables of those pipelines."""
-    data = read_data("oftables")
-    keys = {}
-    for key, positions in {**data["tables"], "ingress": data["ingress"], "egress": data["egress"]}.items():
-        for position in positions:
-            number, _, releases = position.partition("@")
-            if is_within(version, releases):
-                keys[int(number)] = key
-    return keys
-
-
-@cache
-def table_numbers(version: OvnVersion) -> dict[str, int]:
-    """Return the table number of each key: the reverse of :func:`table_keys`."""
-    return {key: number for number, key in table_keys(version).items()}
-
-
-@cache
 def last_router_stage(version: OvnVersion) -> str:
     """Return the last stage of a router's ingress pipeline. That of a switch is longer."""
-    stages = (stage_at(version, "router_ingress", table) for table in reversed(range(_MAX_LOGICAL_TABLES)))
+    tables = reversed(range(pipeline_lengths(version)["ingress"]))
+    stages = (stage_at(version, "router_ingress", table) for table in tables)
     return next(filter(None, stages), "")

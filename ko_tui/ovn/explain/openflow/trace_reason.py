@@ -4,11 +4,12 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from ko_tui.ovn.explain.catalogue import meaning_of, read_data, section_text
+from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, logical_terms
 from ko_tui.ovn.explain.openflow.lookups import LookupRow
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.explain.rules import holds_acls
+from ko_tui.ovn.layout.openflow_tables import openflow_data
 from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.ovs_flow import match_fields, matched_protocol
 from ko_tui.ovn.reason import Reason, SwitchReason
@@ -59,7 +60,7 @@ def drop_reason(lookups: Sequence[LookupRow], flow: str) -> TraceReason | None:
 
 def controller_reason(lookups: Sequence[LookupRow], flow: str) -> TraceReason | None:
     """Return what ovn-controller does with the packet; None if the trace does not show that."""
-    names = read_data("oftables")["controller_actions"]
+    names = openflow_data()["controller_actions"]
     for end in range(len(lookups), 0, -1):
         codes = (str(int(call[1], 16)) for call in map(_CONTROLLER.match, lookups[end - 1].actions) if call)
         if action := next((names[code] for code in codes if code in names), ""):

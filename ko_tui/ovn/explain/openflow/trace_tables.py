@@ -5,18 +5,12 @@ from functools import cache, lru_cache
 
 from msgspec.structs import replace
 
-from ko_tui.ovn.explain.catalogue import read_data
 from ko_tui.ovn.explain.openflow.fields import OpenFlowContext, assigned_values, logical_terms
 from ko_tui.ovn.explain.openflow.release import find_landmarks, is_on_integration_bridge, release_by_exits
-from ko_tui.ovn.explain.openflow.tables import (
-    OpenFlowTable,
-    openflow_table,
-    stage_titles,
-    table_keys,
-    table_numbers,
-)
-from ko_tui.ovn.explain.registers import all_fields
+from ko_tui.ovn.explain.openflow.tables import OpenFlowTable, openflow_table, stage_titles
 from ko_tui.ovn.language.match import Compare, Constant
+from ko_tui.ovn.layout.openflow_tables import openflow_data, table_keys, table_numbers
+from ko_tui.ovn.layout.register_layout import location_of
 from ko_tui.ovn.output.ofproto_trace import OfRule
 from ko_tui.ovn.ovs_flow import match_fields
 from ko_tui.ovn.versions import KNOWN, OvnVersion
@@ -30,8 +24,7 @@ def fitting_releases(lookups: Sequence[OfRule]) -> list[OvnVersion]:
     """Return the releases whose tables fit every lookup, the oldest first."""
     on_bridge = list(filter(is_on_integration_bridge, lookups))
     distinct = {(rule.table, rule.match, *rule.actions): rule for rule in on_bridge}.values()
-    marked = [(rule, _register_marks(rule)) for rule in distinct]
-    fitting = [version for version in KNOWN if all(_fits(rule, marks, version) for rule, marks in marked)]
+    fitting = [version for version in KNOWN if all(_fits(rule, version) for rule in distinct)]
     fitting = [version for version in fitting if _fits_landmarks(on_bridge, version)]
     by_exits = release_by_exits(on_bridge)
     return [by_exits] if by_exits in fitting else fitting
@@ -50,7 +43,7 @@ def name_tables(lookups: Sequence[OfRule], releases: Sequence[OvnVersion]) -> li
     ]
 
 
-def _fits(rule: OfRule, marks: Sequence[str], version: OvnVersion) -> bool:
+def _fits(rule: OfRule, version: OvnVersion) -> bool:
     table = openflow_table(rule.table, version)
     targets = [openflow_table(number, version) for number in _targets(rule)]
     if not all(each.known for each in (table, *targets)):
@@ -58,7 +51,8 @@ def _fits(rule: OfRule, marks: Sequence[str], version: OvnVersion) -> bool:
     if table.stages and not all(_may_jump(table, target, version) for target in targets):
         return False
     # ovn-controller's own flows use some registers for other values.
-    parts = [*(marks if table.stages or rule.cookie.strip("0") else ()), *_lookup_marks(rule, version)]
+    marks = _register_marks(rule, version) if table.stages or rule.cookie.strip("0") else ()
+    parts = [*marks, *_lookup_marks(rule, version)]
     return all(any(part in stage for stage in table.stages) for part in parts)
 
 
@@ -89,35 +83,37 @@ def _targets(rule: OfRule) -> list[int]:
 
 def _lookup_marks(rule: OfRule, version: OvnVersion) -> list[str]:
     """Return a part of the stage's name for each table that only one stage looks up."""
-    callers = read_data("oftables")["landmarks"]["looks_up"]
+    callers = openflow_data()["landmarks"]["looks_up"]
     keys = (table_keys(version).get(number, "") for number in _targets(rule))
     return [callers[key] for key in keys if key in callers]
 
 
-def _register_marks(rule: OfRule) -> list[str]:
+def _register_marks(rule: OfRule, version: OvnVersion) -> list[str]:
     """Return a part of the stage's name for each register that only one stage sets or tests."""
-    return _marks_of(rule.match, tuple(rule.own_lines))
+    parts = _parts_by_use(version)
+    return [parts[use] for use in _register_uses(rule.match, tuple(rule.own_lines)) if use in parts]
 
 
 @lru_cache(1024)
-def _marks_of(match: str, actions: tuple[str, ...]) -> list[str]:
+def _register_uses(match: str, actions: tuple[str, ...]) -> list[tuple[str, str]]:
     context = OpenFlowContext()
     written = (item for action in actions for item in assigned_values(action, context).items())
     tested = (
         (term.field, term.value) for _, term in logical_terms(match, context) if isinstance(term, Compare)
     )
     return [
-        part
+        (use, str(field))
         for use, values in (("sets", written), ("tests", tested))
         for field, value in values
-        if isinstance(value, Constant) and value.value and (part := _parts_by_location(use).get(str(field)))
+        if isinstance(value, Constant) and value.value
     ]
 
 
 @cache
-def _parts_by_location(use: str) -> dict[str, str]:
-    parts = read_data("oftables")["landmarks"][use]
-    return {field.location: parts[field.key] for field in all_fields() if field.key in parts}
+def _parts_by_use(version: OvnVersion) -> dict[tuple[str, str], str]:
+    landmarks = openflow_data()["landmarks"]
+    uses = ((use, key) for use in ("sets", "tests") for key in landmarks[use])
+    return {(use, location_of(key, version)): landmarks[use][key] for use, key in uses}
 
 
 def _tables_in(lookups: Sequence[OfRule], version: OvnVersion) -> list[OpenFlowTable]:
@@ -137,7 +133,7 @@ def _tables_in(lookups: Sequence[OfRule], version: OvnVersion) -> list[OpenFlowT
 
 def _marked_table(rule: OfRule, version: OvnVersion) -> OpenFlowTable:
     landmarks = (landmark.name for landmark in find_landmarks([rule]))
-    parts = [*_register_marks(rule), *_lookup_marks(rule, version), *landmarks]
+    parts = [*_register_marks(rule, version), *_lookup_marks(rule, version), *landmarks]
     table = openflow_table(rule.table, version)
     # The last flow of a switch's table drops only with default_acl_drop.
     if (rule.priority, rule.own_lines) == (0, ["drop"]) and not any(

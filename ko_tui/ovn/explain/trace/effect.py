@@ -19,7 +19,8 @@ from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
 from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.symbolic_packet import NO_MAC, UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.trace.trail import ROUTING_STAGES
-from ko_tui.ovn.explain.trace.verdict import NEXT_HOP, known_value
+from ko_tui.ovn.explain.trace.verdict import known_value
+from ko_tui.ovn.layout.register_layout import RegisterLayout
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome
 from ko_tui.ovn.packet import split_port, with_port
@@ -36,11 +37,6 @@ _CONNTRACK = ("ct_next", "ct_lb", "ct_dnat", "ct_snat")
 # Without an address, these actions apply the NAT of the connection. For a reply they change the other end.
 _RESTORES_SOURCE = {"ct_lb;": "lb", "ct_lb_mark;": "lb", "ct_dnat;": "dnat", "ct_dnat_in_czone;": "dnat"}
 _RESTORES_DESTINATION = {"ct_snat;": "snat", "ct_snat_in_czone;": "snat"}
-_ACL_VERDICTS = {
-    "reg8[16] = 1;": EffectKey.ALLOWED,
-    "reg8[17] = 1;": EffectKey.DENIED,
-    "reg8[18] = 1;": EffectKey.REJECTED,
-}
 _POLICY_KINDS = ("NetworkPolicy", "SecurityGroup")
 
 
@@ -55,6 +51,14 @@ class _Visit(Struct, frozen=True):
     @property
     def name(self) -> str:
         return self.explained.stage.name
+
+    @property
+    def layout(self) -> RegisterLayout:
+        return self.explained.stage.layout
+
+    def sets(self, *bits: str) -> bool:
+        """Return whether the stage sets one of these bits."""
+        return self.runs(*(f"{bit} = 1;" for bit in bits))
 
     def runs(self, *prefixes: str) -> bool:
         """Return whether an action of the stage begins with one of the prefixes."""
@@ -86,7 +90,10 @@ def stage_effect(
 
 def sets_next_hop(stage: ExplainedStage) -> bool:
     """Return whether a route or a router policy chooses the next hop in this stage."""
-    return stage.stage.name in ROUTING_STAGES and any(value.name in NEXT_HOP for value in stage.registers)
+    flow = stage.stage
+    return flow.name in ROUTING_STAGES and any(
+        value.name in flow.layout.next_hops for value in stage.registers
+    )
 
 
 def _effect(key: str, weight: Weight, /, **facts: object) -> StageEffect:
@@ -104,7 +111,7 @@ def _outcome(visit: _Visit) -> StageEffect | None:
     if outcome.verdict in (Verdict.DELIVERED, Verdict.REPLIED):
         return _effect("delivered", Weight.DETAIL, port=port_label(outcome.port, visit.names))
     if outcome.reason is Reason.RESOLVE:
-        hop = known_value(visit.explained.packet, NEXT_HOP) or UNKNOWN
+        hop = known_value(visit.explained.packet, visit.layout.next_hops) or UNKNOWN
         key = "waits_for_nd" if ":" in hop else "waits_for_arp"
         return StageEffect(key, text_for(f"effect.{key}", hop=hop), Weight.MAJOR, "doubt")
     reason = reason_text(outcome, [visit.explained], visit.names)
@@ -168,7 +175,13 @@ def _acl(visit: _Visit) -> StageEffect | None:
         return _no_acl_matches(visit)
     if stage.priority >= NORTHD_PRIORITY:
         return _built_in_acl(visit)
-    verdict = next((verdict for action, verdict in _ACL_VERDICTS.items() if action in stage.actions), None)
+    layout = stage.layout
+    bits = {
+        layout.acl_allow: EffectKey.ALLOWED,
+        layout.acl_drop: EffectKey.DENIED,
+        layout.acl_reject: EffectKey.REJECTED,
+    }
+    verdict = next((verdict for bit, verdict in bits.items() if visit.sets(bit)), None)
     verdict = verdict or (EffectKey.PASSED if stage.name.endswith("_eval") else EffectKey.ALLOWED)
     return acl_effect(verdict, stage.priority, acl_owner(visit.explained))
 
@@ -198,14 +211,14 @@ def _policy_name(policy: ObjectRef) -> str:
 def _no_acl_matches(visit: _Visit) -> StageEffect:
     """Return the default of an ACL stage. With tiers, OVN evaluates the stage once for each of them."""
     is_applied = visit.following is not None and "next;" in visit.following.stage.actions
-    if visit.name.endswith("_eval") and not is_applied and not visit.runs("reg8[16] = 1;"):
+    if visit.name.endswith("_eval") and not is_applied and not visit.sets(visit.layout.acl_allow):
         return _effect(EffectKey.NO_RULE_IN_TIER, Weight.DETAIL)
     return _effect("no_rule", Weight.MAJOR)
 
 
 def _built_in_acl(visit: _Visit) -> StageEffect:
     terms = visit.explained.stage.match.split(" && ")
-    if visit.runs("reg8[17] = 1;"):
+    if visit.sets(visit.layout.acl_drop):
         return StageEffect("bad_connection", text_for("effect.bad_connection"), Weight.MAJOR, "drop")
     if "ct.rpl" in terms:
         return _effect("allowed_reply", Weight.MAJOR)
@@ -221,7 +234,7 @@ def acl_owner(stage: ExplainedStage) -> str:
         return tr("the default of security groups")
     if owner is not None:
         return _policy_name(owner)
-    if tier := admin_tier(stage.stage.match):
+    if tier := admin_tier(stage.stage.match, stage.stage.version):
         return text_for(f"effect.owner.tier{tier}")
     use = acl_use(stage.stage)
     if use in ("acl_node_allow", "acl_gateway", "acl_subnet_allow", "acl_private_subnet", "acl_east_west"):
@@ -232,8 +245,8 @@ def acl_owner(stage: ExplainedStage) -> str:
 def _acl_hints(visit: _Visit) -> StageEffect | None:
     if not visit.name.endswith("_acl_hint"):
         return None
-    may_allow = visit.runs("reg0[7] = 1;", "reg0[8] = 1;")
-    may_drop = visit.runs("reg0[9] = 1;", "reg0[10] = 1;")
+    may_allow = visit.sets(visit.layout.hint_allow_new, visit.layout.hint_allow)
+    may_drop = visit.sets(visit.layout.hint_drop, visit.layout.hint_block)
     return _effect("any_acl", Weight.DETAIL) if may_allow and may_drop else None
 
 
@@ -241,8 +254,8 @@ def _acl_verdict(visit: _Visit) -> StageEffect | None:
     if "_acl" not in visit.name or not visit.name.endswith("_action"):
         return None
     if visit.runs("next("):
-        return _effect(EffectKey.NEXT_TIER, Weight.DETAIL, tier=visit.wrote("reg8[30..31]"))
-    has_verdict = "reg8[16] == 1" in visit.explained.stage.match
+        return _effect(EffectKey.NEXT_TIER, Weight.DETAIL, tier=visit.wrote(visit.layout.acl_tier))
+    has_verdict = f"{visit.layout.acl_allow} == 1" in visit.explained.stage.match
     return _effect("verdict_allow" if has_verdict else "default_allow", Weight.DETAIL)
 
 
@@ -255,9 +268,9 @@ def _route(visit: _Visit) -> StageEffect | None:
         prefix = tr("from {prefix}", prefix=prefix)
     elif prefix.endswith("/0"):
         prefix = tr("default route")
-    if visit.runs("reg0 = ip4.dst", "xxreg0 = ip6.dst"):
+    if visit.runs(f"{visit.layout.next_hop4} = ip4.dst", f"{visit.layout.next_hop6} = ip6.dst"):
         return _rewrite(EffectKey.CONNECTED, Weight.MAJOR, prefix=prefix)
-    if hop := visit.wrote(*NEXT_HOP):
+    if hop := visit.wrote(*visit.layout.next_hops):
         return _rewrite("routed", Weight.MAJOR, prefix=prefix, hop=hop)
     return _rewrite("several_hops", Weight.MAJOR, prefix=prefix)
 
@@ -265,9 +278,9 @@ def _route(visit: _Visit) -> StageEffect | None:
 def _router_policy(visit: _Visit) -> StageEffect | None:
     if visit.name not in ROUTING_STAGES:
         return None
-    if hop := visit.wrote(*NEXT_HOP):
+    if hop := visit.wrote(*visit.layout.next_hops):
         return _rewrite("rerouted" if visit.name == "lr_in_policy" else "next_hop", Weight.MAJOR, hop=hop)
-    if visit.name == "lr_in_policy" and visit.wrote("reg8[16..31]"):
+    if visit.name == "lr_in_policy" and visit.wrote(visit.layout.ecmp_member):
         return _effect("rerouted_ecmp", Weight.MAJOR)
     if visit.name == "lr_in_policy":
         return _effect("as_routed", Weight.MINOR)
@@ -277,7 +290,7 @@ def _router_policy(visit: _Visit) -> StageEffect | None:
 def _next_hop_mac(visit: _Visit) -> StageEffect | None:
     if visit.name != "lr_in_arp_resolve" or not visit.wrote("eth.dst"):
         return None
-    hop = address_label(known_value(visit.explained.packet, NEXT_HOP), visit.names)
+    hop = address_label(known_value(visit.explained.packet, visit.layout.next_hops), visit.names)
     if visit.wrote("eth.dst") == NO_MAC:
         return _effect("mac_unknown", Weight.MINOR, hop=hop)
     return _rewrite("mac_of", Weight.MINOR, hop=hop)

@@ -11,7 +11,6 @@ from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Waypoint
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.trace import symbolic_packet, verdict
 from ko_tui.ovn.explain.trace.assumptions import printed_assumptions
 from ko_tui.ovn.explain.trace.branches import Branch, following, steps
@@ -22,6 +21,8 @@ from ko_tui.ovn.explain.trace.reasons import reason_text
 from ko_tui.ovn.explain.trace.stage import StageContext, changed_names, explain_stage, register_values
 from ko_tui.ovn.explain.trace.trail import final_hop
 from ko_tui.ovn.language.match_parser import required_values
+from ko_tui.ovn.layout.register_layout import register_layout
+from ko_tui.ovn.layout.releases import infer_version
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, TraceLine
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.texts.i18n import tr
@@ -45,7 +46,7 @@ def explain_trace(
     and the ``--ct`` that the trace was made with. If ``with_texts`` is False, the stages get no sentences, registers or
     effects: that is faster.
     """
-    version = version or infer_version((stage.name, stage.table) for _, stage in trace.stages()) or DEFAULT
+    version = version or _release_of(trace)
     names = names or ObjectNames()
     outcome = verdict.main_outcome(trace)
     walk = _Walk(trace, version, names, backend, states, with_texts=with_texts)
@@ -74,6 +75,13 @@ def explain_trace(
     if with_texts:
         add_effects(stages, explained.outcomes, names)
     return explained
+
+
+def _release_of(trace: Trace) -> OvnVersion:
+    """Return the release that has the tables of a trace, unless the trace is known to have other registers."""
+    stages = [stage for _, stage in trace.stages()]
+    inferred = infer_version((stage.name, stage.table) for stage in stages) or DEFAULT
+    return stages[0].version if stages and stages[0].layout != register_layout(inferred) else inferred
 
 
 def _with_ending(explained: ExplainedTrace, outcome: Outcome, names: ObjectNames) -> ExplainedTrace:
@@ -146,7 +154,9 @@ class _Walk:
             beyond.append(required_values(next_stage.match, self._version))
             if in_same_pipeline:
                 later.append(beyond[-1])
-        match_context = MatchContext(self._version, stage.name, self._names.for_match(stage.match))
+        match_context = MatchContext(
+            self._version, stage.name, self._names.for_match(stage.match, self._version)
+        )
         return StageContext(match_context, later, beyond, self._backend, self._with_texts, self._models_nodes)
 
     def _visit_block(self, block: Block, index: int) -> None:
@@ -166,7 +176,7 @@ class _Walk:
         if previous is not None and not is_pipeline:
             previous.assume(printed_assumptions(block.header))
             self._add_changes(previous, changed_names(written, before, packet), packet)
-            branch.trail.record(previous.stage.name, before, packet)
+            branch.trail.record(previous.stage, before, packet)
 
     def _enter_pipeline(
         self, block: Block, left: Block | None, packet: symbolic_packet.RunningPacket
@@ -194,7 +204,7 @@ class _Walk:
         """Apply a line outside of a stage: a comment, or an action within a block such as ``arp { }``."""
         if line.kind == "action":
             for action in parsed_actions(line.text, self._version):
-                symbolic_packet.apply_action(branch.packet, action, later=())
+                symbolic_packet.apply_action(branch.packet, action, register_layout(self._version))
         elif line.kind in ("comment", "error"):
             symbolic_packet.apply_text(branch.packet, line.text)
             if previous := self._last_at_indent.get(branch.indent):

@@ -8,7 +8,7 @@ from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.explain.objects import ObjectNames, acl_name_object
 from ko_tui.ovn.explain.other_platforms import SECURITY_GROUP_DROP
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, acl_use, admin_tier, group_rule_priority, port_group
-from ko_tui.ovn.explain.trace.verdict import NEXT_HOP, known_value, packet_at
+from ko_tui.ovn.explain.trace.verdict import known_value, next_hop, packet_at
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.trace_model import Outcome, Stage
 from ko_tui.ovn.reason import NOT_IN_TEXT, Reason
@@ -27,7 +27,6 @@ _PLACEHOLDERS: Mapping[str, Mapping[str, tuple[str, ...]]] = {
     "port_security_out": {"ip": ("ip4.dst", "ip6.dst"), "mac": ("eth.dst",)},
     "arp": {"ip": ("arp.spa",), "mac": ("arp.sha",)},
     "nd": {"ip": ("nd.target",), "mac": ("nd.tll",)},
-    "resolve": {"ip": NEXT_HOP},
     "loopback_ip": {"ip": ("ip4.dst", "ip6.dst")},
     "arp_request": {"ip": ("arp.tpa",)},
     "arp_reply": {"ip": ("arp.spa",)},
@@ -51,6 +50,8 @@ def reason_text(outcome: Outcome, stages: Sequence[ExplainedStage], names: Objec
         specific = _describe_acl(outcome.decided, outcome.datapath, names)
     elif outcome.reason is Reason.ACL_DEFAULT and outcome.stage is not None:
         specific = _describe_default_drop(outcome.stage.name)
+    elif outcome.reason is Reason.RESOLVE and (hop := next_hop(outcome, stages)):
+        specific = text_for("reason.resolve", ip=hop)
     else:
         specific = _describe_with_addresses(outcome, packet_at(outcome, stages))
     return specific or section_text("outcomes", outcome.reason) or outcome.reason.value
@@ -107,7 +108,7 @@ def _describe_acl(stage: Stage, switch: str, names: ObjectNames) -> str:
         return tr("no egress rule of the port's security groups allows it")
     if group == ("out", SECURITY_GROUP_DROP):
         return tr("no ingress rule of the port's security groups allows it")
-    owner = names.for_match(stage.match).known_port_group(group[1]) if group else None
+    owner = names.for_match(stage.match, stage.version).known_port_group(group[1]) if group else None
     if owner is not None and (text := _describe_owner(owner, stage)):
         return text
     return _describe_logged_acl(stage) or _describe_port_group_acl(stage, names)
@@ -139,7 +140,7 @@ def _describe_port_group_acl(stage: Stage, names: ObjectNames) -> str:
     owner = names.port_group(group[1]) if group else None
     if group is None or owner is None:
         return ""
-    tier = admin_tier(stage.match)
+    tier = admin_tier(stage.match, stage.version)
     if tier and owner.kind in (
         "",
         "NetworkPolicy",

@@ -23,6 +23,7 @@ from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language.actions import Action, ActionCall, Next, ResultCall
 from ko_tui.ovn.language.match import RequiredValues
 from ko_tui.ovn.language.match_parser import parse_or_none, required_values
+from ko_tui.ovn.layout.register_layout import RegisterLayout
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
@@ -50,6 +51,7 @@ class _Execution(Struct):
 
     packet: RunningPacket
     context: StageContext
+    layout: RegisterLayout
     sentences: list[Sentence] = field(default_factory=list)
     written: list[str] = field(default_factory=list)
     assumptions: list[str] = field(default_factory=list)
@@ -78,7 +80,9 @@ class _Execution(Struct):
     def _apply(self, action: Action) -> None:
         context = self.context
         self.has_effect = self.has_effect or not isinstance(action, Next)
-        self.written += symbolic_packet.apply_action(self.packet, action, context.later, context.beyond)
+        self.written += symbolic_packet.apply_action(
+            self.packet, action, self.layout, context.later, context.beyond
+        )
         if context.backend and _balances_without_backends(action):
             self.written += symbolic_packet.translate(self.packet, context.backend)
         self.assumptions += action_assumptions(action)
@@ -112,9 +116,9 @@ def explain_stage(stage: Stage, step: BranchStep, context: StageContext) -> Expl
     _apply_match(explained, packet, context.match)
     explained.assume(carry_assumptions(stage, packet, models_nodes=context.models_nodes))
     before = packet.copy()
-    execution = _Execution(packet, context)
+    execution = _Execution(packet, context, stage.layout)
     execution.run(stage)
-    step.branch.trail.record(stage.name, before, packet)
+    step.branch.trail.record(stage, before, packet)
     explained.assume(execution.assumptions)
     explained.actions = [*_built_in_allow(stage), *execution.sentences]
     explained.packet_before = before.view()
@@ -126,7 +130,9 @@ def explain_stage(stage: Stage, step: BranchStep, context: StageContext) -> Expl
         explained.use = purpose_of(stage)
         explained.registers = register_values(execution.written, packet, context.match)
         explained.reads = register_values(
-            registers_read(stage.match, tuple(stage.actions)), before, context.match.for_reads()
+            registers_read(stage.match, tuple(stage.actions), stage.version),
+            before,
+            context.match.for_reads(),
         )
     return explained
 
@@ -167,11 +173,15 @@ def _only_clears_verdict(stage: Stage) -> bool:
 def _built_in_allow(stage: Stage) -> Iterator[Sentence]:
     """Yield a sentence for a flow of northd's own that allows a packet (build_acls), since its actions do not show it.
 
-    With default_acl_drop, the flow of the lowest priority does not set ``reg0[1]``.
+    With default_acl_drop, the flow of the lowest priority does not request a commit.
     """
     if "_acl" not in stage.name or any("drop" in action for action in stage.actions):
         return
-    if stage.priority == 1 and stage.match == "ip && !ct.est" and "reg0[1] = 1;" in stage.actions:
+    if (
+        stage.priority == 1
+        and stage.match == "ip && !ct.est"
+        and f"{stage.layout.commit} = 1;" in stage.actions
+    ):
         yield Sentence(tr("Allow it: no ACL matches (default)"))
     elif stage.priority == 65532 and _matches_allowed_reply(stage.match):
         yield Sentence(tr("Allow it: reply of an allowed connection"))

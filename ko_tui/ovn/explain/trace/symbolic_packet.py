@@ -16,13 +16,13 @@ from ko_tui.ovn.language.actions import Action, ActionCall, Assign, Exchange, Re
 from ko_tui.ovn.language.arguments import LbBackend
 from ko_tui.ovn.language.lexer import DECIMAL, parse_number
 from ko_tui.ovn.language.match import Constant, FieldRef, RequiredValues, StringConstant, Value
+from ko_tui.ovn.layout.register_layout import RegisterLayout
 from ko_tui.ovn.ovs_flow import read_flow
 from ko_tui.ovn.packet import CT_STATES, TRANSPORTS, openflow_name, split_port, with_port
 from ko_tui.util.regex import regex
 
 UNKNOWN = "?"
 NO_MAC = "00:00:00:00:00:00"
-HAIRPIN = "reg0[6]"  # set if the chosen backend is the sender itself (northd.h, REGBIT_HAIRPIN)
 
 _REGISTER = regex(r"(x{0,2})reg(\d+)(?:\[(\d+)(?:\.\.(\d+))?\])?\Z")
 _HEADER_FIELDS = """
@@ -178,7 +178,8 @@ def packet_from_flow(flow: str) -> RunningPacket:
 def apply_action(
     packet: RunningPacket,
     action: Action,
-    later: Sequence[RequiredValues],
+    layout: RegisterLayout,
+    later: Sequence[RequiredValues] = (),
     beyond: Sequence[RequiredValues] = (),
 ) -> list[str]:
     """Apply an action to the packet, and return the names that it wrote.
@@ -194,8 +195,10 @@ def apply_action(
         case ResultCall(name, field=field):
             default = "0" if name in _USUALLY_ZERO else UNKNOWN
             return _write(packet, {str(field): _required_value(str(field), later) or default})
+        case ActionCall("ct_lb" | "ct_lb_mark" | "ct_lb_mark_local", {"backends": backends}) if backends:
+            return _load_balance(packet, backends, beyond, layout)
         case ActionCall():
-            return _apply_call(packet, action, beyond)
+            return _apply_call(packet, action)
     return []
 
 
@@ -213,13 +216,11 @@ def _assigned_value(packet: RunningPacket, target: str, value: Value | FieldRef)
     return value.value if isinstance(value, StringConstant) else str(value)
 
 
-def _apply_call(packet: RunningPacket, call: ActionCall, beyond: Sequence[RequiredValues]) -> list[str]:
+def _apply_call(packet: RunningPacket, call: ActionCall) -> list[str]:
     match call:
         case ActionCall("ip.ttl--"):
             ttl = packet.read("ip.ttl")
             return _write(packet, {"ip.ttl": str(int(ttl) - 1) if ttl.isdecimal() else UNKNOWN})
-        case ActionCall("ct_lb" | "ct_lb_mark" | "ct_lb_mark_local", {"backends": backends}) if backends:
-            return _load_balance(packet, backends, beyond)
         case ActionCall("ct_clear"):
             packet.clear_state()
             return ["ct_state"]
@@ -302,13 +303,16 @@ def _exact_value(values: Sequence[Value]) -> str | None:
 
 
 def _load_balance(
-    packet: RunningPacket, backends: Sequence[LbBackend], later: Sequence[RequiredValues]
+    packet: RunningPacket,
+    backends: Sequence[LbBackend],
+    later: Sequence[RequiredValues],
+    layout: RegisterLayout,
 ) -> list[str]:
     """Set the destination to the chosen backend, as far as that is known."""
     family = packet.family or ip_field(str(backends[0].address))
-    chosen = _tested_backend(backends, later) or _hairpin_backend(
-        backends, packet.read(f"{family}.src"), later
-    )
+    chosen = _tested_backend(backends, later, layout)
+    if chosen is None and _required_value(layout.hairpin, later) == "1":  # the backend is the sender itself
+        chosen = next((each for each in backends if str(each.address) == packet.read(f"{family}.src")), None)
     ports = {chosen.port} if chosen else {backend.port for backend in backends}
     port = ports.pop() if len(ports) == 1 else None
     return _send_to(
@@ -316,24 +320,18 @@ def _load_balance(
     )
 
 
-def _tested_backend(backends: Sequence[LbBackend], later: Sequence[RequiredValues]) -> LbBackend | None:
+def _tested_backend(
+    backends: Sequence[LbBackend], later: Sequence[RequiredValues], layout: RegisterLayout
+) -> LbBackend | None:
     """Return the backend that a later match names, or the only one that fits all later matches."""
     if len(backends) == 1:
         return backends[0]
     by_address = {str(backend.address): backend for backend in backends}
-    for address in map(_exact_value, _tests(later, "ip4.dst", "ip6.dst", "reg0", "xxreg0")):
+    for address in map(_exact_value, _tests(later, "ip4.dst", "ip6.dst", *layout.next_hops)):
         if address in by_address:
             return by_address[address]
     fitting = [backend for backend in backends if _fits_destination_tests(backend.address.value, later)]
     return fitting[0] if len(fitting) == 1 else None
-
-
-def _hairpin_backend(
-    backends: Sequence[LbBackend], sender: str, later: Sequence[RequiredValues]
-) -> LbBackend | None:
-    if _required_value(HAIRPIN, later) != "1":
-        return None
-    return next((backend for backend in backends if str(backend.address) == sender), None)
 
 
 def _fits_destination_tests(address: int, later: Sequence[RequiredValues]) -> bool:

@@ -4,7 +4,6 @@ from msgspec import Struct, field
 
 from ko_tui.ovn.explain.model import Waypoint
 from ko_tui.ovn.explain.trace.symbolic_packet import UNKNOWN, RunningPacket
-from ko_tui.ovn.explain.trace.verdict import NEXT_HOP
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage
 from ko_tui.ovn.reason import NOT_IN_TEXT
 from ko_tui.ovn.verdict import Verdict
@@ -54,14 +53,15 @@ class Trail(Struct):
             if copies > 1:
                 self._notes["copies", str(copies)] = tr("copied to {count} ports", count=copies)
 
-    def record(self, stage: str, before: RunningPacket, after: RunningPacket) -> None:
+    def record(self, flow: Stage, before: RunningPacket, after: RunningPacket) -> None:
         """Note on the current hop how a stage changed the packet's addresses or route."""
         if not self._visits:
             return
+        stage = flow.name
         if any(part in stage for part in _TRANSLATING_STAGES):
             self._record_translations(stage, before, after)
         if stage in ROUTING_STAGES:
-            self._record_next_hop(stage, before, after)
+            self._record_next_hop(flow, before, after)
         if stage == "ls_in_hairpin":
             self._notes[("hairpin",)] = tr("hairpin: the client is also the endpoint")
         if stage == "lr_in_gw_redirect" and before.read("outport") != after.read("outport"):
@@ -89,13 +89,13 @@ class Trail(Struct):
         del self._notes[key]
         return key[0], key[1]
 
-    def _record_next_hop(self, stage: str, before: RunningPacket, after: RunningPacket) -> None:
-        for register in NEXT_HOP:
+    def _record_next_hop(self, stage: Stage, before: RunningPacket, after: RunningPacket) -> None:
+        for register in stage.layout.next_hops:
             old = before.registers.get(register, "")
             new = after.registers.get(register, old)
             if new == old:
                 continue
-            if stage.startswith("lr_in_policy"):
+            if stage.name.startswith("lr_in_policy"):
                 self._notes.pop(("route", old), None)  # the policy overrules the route
                 self._notes["policy", new] = tr("next hop {address} by policy", address=new)
             else:

@@ -15,8 +15,6 @@ from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import N_, tr
 
-NEXT_HOP = ("reg0", "xxreg0")
-"""The registers in which a router keeps the next hop, for IPv4 and IPv6."""
 MAX_NAMED_PORTS = 5  # of a flooded packet; the others are counted
 _DROPPED_BY = {
     Reason.ACL: N_("Dropped on {datapath} in {stage} by an ACL."),
@@ -41,7 +39,7 @@ def known_value(packet: Mapping[str, str], fields: Sequence[str]) -> str:
 
 def next_hop(outcome: Outcome, stages: Sequence[ExplainedStage]) -> str:
     """Return the router's next hop where a branch ended; "" if it is unknown."""
-    return known_value(packet_at(outcome, stages), NEXT_HOP)
+    return known_value(packet_at(outcome, stages), outcome.stage.layout.next_hops) if outcome.stage else ""
 
 
 def egress_port(outcome: Outcome, stages: Sequence[ExplainedStage]) -> str:

@@ -1,4 +1,4 @@
-"""The meaning of a register, by OVN release, kind of datapath and stage (``data/registers.toml``)."""
+"""The meaning of a register, by OVN release, kind of datapath and stage (``registers.toml``)."""
 
 import re
 from collections import defaultdict
@@ -8,7 +8,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.ovn.explain.catalogue import read_data
+from ko_tui.ovn.layout.register_layout import register_data
 from ko_tui.ovn.versions import OvnVersion, is_within
 
 RegisterScope = Literal["switch", "router", "both"]
@@ -96,7 +96,7 @@ def canonical_location(name: str) -> str:
 def all_fields() -> tuple[RegisterField, ...]:
     """Return every field at each of its locations, in the order of the data file."""
     fields = []
-    for key, entry in read_data("registers").items():
+    for key, entry in register_data().items():
         for position in entry["at"]:
             location, _, releases = position.partition("@")
             field = RegisterField(

@@ -1,14 +1,15 @@
-"""The logical tables of each OVN release (``data/tables.toml``)."""
+"""The logical tables of each OVN release (``tables.toml``)."""
 
 from collections.abc import Iterable
 from functools import cache
+from pathlib import Path
 from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.ovn.explain.catalogue import read_data
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 from ko_tui.texts.i18n import N_, tr
+from ko_tui.util.data_files import load_toml
 
 _PIPELINES = {
     "ls_in_": "switch_ingress",
@@ -44,7 +45,7 @@ class Release(Struct, frozen=True):
 def releases() -> tuple[Release, ...]:
     """Return all known builds. The builds of one release are ordered from oldest to newest."""
     builds = []
-    for entry in read_data("tables")["release"]:
+    for entry in load_toml(Path(__file__).with_name("tables.toml"))["release"]:
         tables = {pipeline: tuple(stages) for pipeline, stages in entry.items() if isinstance(stages, list)}
         numbers = {stage: number for stages in tables.values() for number, stage in enumerate(stages)}
         builds.append(Release(entry["version"], entry["build"], tables, numbers, "is_alternative" in entry))
