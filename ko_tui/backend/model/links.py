@@ -51,7 +51,7 @@ def _names(item: TypedObject, reference: ReferenceField, field: str) -> Iterable
         return chain.from_iterable(map(reference.parse, _spec_values(item.raw.spec, field, reference.when)))
     if reference.field in NETWORK_ANNOTATIONS:
         return map("/".join, parse_attachments(Pod(item.raw), reference.field) or ())
-    return filter(None, map(str.strip, item.annotations[field].split(",")))
+    return reference.parse(item.annotations[field])
 
 
 def _spec_values(fields: Any, path: str, when: Sequence[str]) -> list[str]:

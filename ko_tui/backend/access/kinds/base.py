@@ -53,7 +53,7 @@ class ReferenceField(NamedTuple):
     ``field`` is a path in the spec, or an annotation; one that starts with a dot exists for each provider. The
     reference applies only if the spec has one of the values ``when[1:]`` in the field ``when[0]``, or any value
     if none is listed. If it ``holds`` its target, the controller does not finish the deletion of that. Without an
-    ``effect``, the target may be missing. ``parse`` returns the keys in a value of the spec.
+    ``effect``, the target may be missing. ``parse`` returns the keys in a value.
     """
 
     field: str
@@ -71,6 +71,13 @@ class ReferenceField(NamedTuple):
     def is_external(self) -> bool:
         """Whether its target is a network outside the object's VPC."""
         return "external" in self.field.lower()
+
+
+def annotation_reference(name: str, target: str, effect: str) -> ReferenceField:
+    """Return the reference of an annotation that has names with commas between them."""
+    return ReferenceField(
+        name, target, effect, parse=lambda text: [*filter(None, map(str.strip, text.split(",")))]
+    )
 
 
 NO_NEW_PODS = N_("New pods there may get no network.")

@@ -3,10 +3,16 @@
 import msgspec
 from msgspec import field
 
-from ko_tui.backend.access.kinds.base import NO_NEW_PODS, Part, ReferenceField, TypedObject
+from ko_tui.backend.access.kinds.base import (
+    NO_NEW_PODS,
+    Part,
+    ReferenceField,
+    TypedObject,
+    annotation_reference,
+)
 from ko_tui.backend.access.kinds.containers import Container, ContainerPort, ContainerStatus, SecurityContext
 from ko_tui.backend.access.source import NAMESPACES, NET_ATTACH_DEFS, PODS, JsonObject
-from ko_tui.ovn.addresses import canonical_text
+from ko_tui.ovn.addresses import canonical_text, is_plain_address
 from ko_tui.texts.i18n import N_
 from ko_tui.util.decoders import json_decoder
 
@@ -90,18 +96,27 @@ class _PodAddresses(Part, frozen=True):
     pod_ips: list[_PodAddress] = field(default=[], name="podIPs")
 
 
+def _pool_name(text: str) -> list[str]:
+    """Return the one IPPool that the annotation ip_pool of a pod names; none if it has addresses."""
+    name = text.strip()
+    return [] if not name or "," in name or ";" in name or is_plain_address(name) else [name]
+
+
 class Pod(TypedObject, frozen=True):
     """A pod. Its lists are decoded on each use: replicas share their JSON, and a copy for each takes much memory."""
 
     resource = PODS
     references = (
         ReferenceField("nodeName", "Node", ""),
-        ReferenceField(".kubernetes.io/logical_switch", "Subnet", N_("The pod has no network there.")),
-        ReferenceField(
+        annotation_reference(".kubernetes.io/logical_switch", "Subnet", N_("The pod has no network there.")),
+        annotation_reference(
             ".kubernetes.io/security_groups",
             "SecurityGroup",
             N_("The rules of this group do not apply to the pod."),
         ),
+        ReferenceField(".kubernetes.io/ip_pool", "IPPool", _NO_RESTART, parse=_pool_name),
+        annotation_reference("ovn.kubernetes.io/aaps", "Vip", ""),
+        annotation_reference("ovn.kubernetes.io/vip", "Vip", ""),  # Kube-OVN 1.17 and later ignore it
         *(ReferenceField(key, "NetworkAttachmentDefinition", _NO_RESTART) for key in NETWORK_ANNOTATIONS),
     )
 
@@ -208,8 +223,8 @@ class Pod(TypedObject, frozen=True):
 class Namespace(TypedObject, frozen=True):
     resource = NAMESPACES
     references = (
-        ReferenceField("ovn.kubernetes.io/logical_switch", "Subnet", NO_NEW_PODS),
-        ReferenceField("ovn.kubernetes.io/ip_pool", "IPPool", NO_NEW_PODS),
+        annotation_reference("ovn.kubernetes.io/logical_switch", "Subnet", NO_NEW_PODS),
+        annotation_reference("ovn.kubernetes.io/ip_pool", "IPPool", NO_NEW_PODS),
     )
 
 

@@ -52,6 +52,7 @@ from ko_tui.backend.model.slow_reads import list_in_parallel
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.dependency_checks import RelatedProblems, related_problems
+from ko_tui.backend.network.gateways.pods import named_gateways
 from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.nodes.pinger import DNS_SERVICE
 from ko_tui.backend.network.object_view import ObjectView, read_view
@@ -241,7 +242,8 @@ def with_related(
     """Return the result for a pod, VM or Service with the problems of all that it depends on, and with its view."""
     lacks_dns = any(finding.facts.get("reason") == NoEndpoints.key for finding in result.findings)
     dns = [("Service", DNS_SERVICE)] if lacks_dns and isinstance(item, Pod) else []
-    related = problems_of_object(model, item, *dns)
+    gateways = named_gateways(item) if isinstance(item, Pod) else ()
+    related = problems_of_object(model, item, *dns, *gateways)
     if isinstance(item, Service) and isinstance(result, SourcesResult):
         result = with_source_findings(result, _service_findings(model, item, related, result))
     added = additions(model, item, related, result.findings)

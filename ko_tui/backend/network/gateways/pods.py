@@ -29,6 +29,7 @@ from ko_tui.backend.access.objects import KubeObject
 from ko_tui.backend.access.source import PODS, Cancel, NotFoundError, NotInSnapshotError, ProgramStartError
 from ko_tui.backend.model.facts.iptables import read_iptables
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.problem import ObjectKey
 from ko_tui.backend.model.shared_facts import object_fact, pod_fact
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.gateways.stack import GatewayStack, run_in_gateway
@@ -165,6 +166,14 @@ def pods_of_gateway(cluster: Cluster, item: TypedObject) -> list[KubeObject]:
 def gateway_of(model: Model, pod: Pod) -> VpcNatGateway | None:
     """Return the VpcNatGateway that a pod belongs to, or None."""
     return model.object(VpcNatGateway, gateway_name(pod.raw)) if _NAT_LABEL in pod.labels else None
+
+
+def named_gateways(pod: Pod) -> Iterator[ObjectKey]:
+    """Yield the gateway that a pod works for. That depends on the pod, so it is not among the pod's references."""
+    if _NAT_LABEL in pod.labels:
+        yield NAT_GATEWAY, gateway_name(pod.raw)
+    if name := pod.labels.get(_EGRESS_LABEL):
+        yield _KIND_BY_LABEL[_EGRESS_LABEL], f"{pod.namespace}/{name}"
 
 
 def started_at(pod: KubeObject) -> str:
