@@ -55,8 +55,7 @@ class KoError(Exception):
 
     title: str = N_("Error")
     exit_code: int = 3
-    reason: str = ""  # a stable key, if the error is the reason why a packet cannot arrive
-    may_arrive: bool = False  # that reason is not proved
+    may_arrive: bool = False  # it is why a packet is not sent, but that is not proved
 
     def __init__(
         self,

@@ -11,7 +11,11 @@ from mypy.plugin import AttributeContext, MethodContext, Plugin
 from mypy.types import CallableType, Instance, Type, TypeType, get_proper_type
 
 FOR_OUTPUT = ErrorCode("for-output", "Keys and facts are only for output", "General")
-_BASES = ("ko_tui.backend.model.fault.Fault", "ko_tui.backend.model.finding.Finding")
+_BASES = (
+    "ko_tui.backend.model.fault.Fault",
+    "ko_tui.backend.model.finding.Finding",
+    "ko_tui.backend.paths.connection.summary.ConnectionSummary",
+)
 _EXEMPT = ("ko_tui/backend/model/", "ko_tui/backend/commands/follow/", "ko_tui/render/follow.py")
 
 

@@ -136,7 +136,7 @@ def _fit_lines(trace: DatapathTrace, lookup: TableLookup) -> list[Line]:
     lines: list[Line] = [BLANK, [(tr(text), tone)], *text_lines(lookup.fit_reason, tone=tone)]
     if trace.findings:
         first = trace.findings[0]
-        if lookup.fit == "parts" or 0 <= lookup.stage_index == first.facts["stage"]:
+        if lookup.fit == "parts" or 0 <= lookup.stage_index == trace.differing_stage:
             lines += section(tr("Next steps"), [[(visible(first.next_step), "")]])
     return lines
 

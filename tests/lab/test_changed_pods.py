@@ -32,7 +32,7 @@ def session(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> Iterato
 
 
 def results(connections: PodConnections) -> object:
-    failures = {(failure.pod, failure.target, failure.summary.reason) for failure in connections.failures()}
+    failures = {(failure.pod, failure.target, failure.summary.key) for failure in connections.failures()}
     return failures, [(check.traced, check.reached) for check in connections.checks]
 
 

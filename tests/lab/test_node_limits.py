@@ -90,9 +90,9 @@ def test_reach_queries_the_receiving_node_and_marks_the_other_nodes(session: Cou
     for source, full in reach(session, request):
         result = limited[source.key]
         if source.kind == "node" and source.node != home:
-            assert (result.works, result.reason) == (None, "node_not_checked")
+            assert (result.works, result.key) == (None, "node_not_checked")
         else:
-            assert (result.works, result.reason) == (full.works, full.reason)
+            assert (result.works, result.key) == (full.works, full.key)
 
 
 def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
@@ -103,7 +103,7 @@ def test_reach_reads_whole_kinds_and_probes_a_gateway_once(
         results = reach(session, TraceRequest("everybody", "prod/api-6b9f7"))
         reach(session, TraceRequest("everybody", "default/server"))
     assert sum("arping" in run.argv for run in session.runs) <= 1  # OVN may have learned the address
-    assert len({source.namespace for source, result in results if result.reason == "acl"}) > 1
+    assert len({source.namespace for source, result in results if result.key == "acl"}) > 1
     kinds = {request.path.split("/")[-2] for request in running_lab.audit[earlier:] if request.verb == "get"}
     assert kinds.isdisjoint({"namespaces", "subnets"})
     assert not [run.argv for run in session.runs if "query" in run.argv]
@@ -210,7 +210,7 @@ def test_a_bound_port_without_an_interface_gets_no_tick(
         results = reach(session, TraceRequest("everybody", "default/client"))
         (row,) = Pods("~^default/server$").run(session).pods
     assert trace.ok is False and "port.interface_lost" in [finding.key for finding in trace.findings]
-    assert [source.key for source, result in results if result.reason == "port.interface_lost"] == [
+    assert [source.key for source, result in results if result.key == "port.interface_lost"] == [
         "default/server"
     ]
     assert row.check == "port.interface_lost"

@@ -127,7 +127,7 @@ def test_a_connection_that_fails_is_not_allowed(
     else:
         assert not running_lab.cluster.ask(source, address, int(what[1]), seconds=0.5)
     found = reach_from(session, source, name, *what)
-    assert (found.outcome, found.reason) == (outcome, reason)
+    assert (found.outcome, found.key) == (outcome, reason)
 
 
 @pytest.mark.parametrize(("name", "port"), [("prod/api-6b9f7", 80), ("default/web-0", 8080)])

@@ -147,7 +147,7 @@ class Network:
             routed = kernel.receive(request, device) if device else kernel.send(request)
             reply = _reply(kernel, routed)
             if reply.packet.origin != request.target or not (reply.route.device == device or reply.is_local):
-                raise faults.WRONG_REPLY.at("node", source=reply.packet.origin, expected=request.target)
+                raise faults.WrongReply("node", reply.packet.origin, request.target).end()
             kernel.firewall.filter_ack()
         return record
 
@@ -193,7 +193,7 @@ def _reply(kernel: Kernel, routed: Routed) -> Routed:
         return kernel.send(packet.reply())
     behind = ("10.16.", "100.64.", "fd00:10:16:") if routed.route.device == "ovn0" else SOURCES["client"]
     if packet.port not in (0, OPEN_PORT) or not packet.destination.startswith(behind):
-        raise faults.NO_LISTENER.at("peer", port=packet.target, others="")
+        raise faults.NoListener("peer", packet.target, "", "", "").end()
     return kernel.receive(packet.reply(), routed.route.device)
 
 

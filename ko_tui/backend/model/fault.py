@@ -91,6 +91,11 @@ class Fault(Struct, frozen=True):
         """A value by which faults with the same key are grouped."""
         return Category(self.key)
 
+    def is_like(self, *kinds: type[Fault]) -> bool:
+        """Return whether it is in the category of one of these classes, which need not be its own."""
+        key: object = self.key
+        return any(key == kind.key for kind in kinds)
+
     def facts(self) -> dict[str, object]:
         """Return its values for JSON: the fields, but for those that replace a property or are ``not_in_facts``."""
         names = (name for name in self.__struct_fields__ if name not in _NO_FACTS)

@@ -8,7 +8,6 @@ from ko_tui.ovn.object_ref import ManualRule, ObjectRef
 from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import tr
 
-LOST_REPLY = "reply_lost"  # the key for a packet that arrives, but whose reply does not
 _FILTERING_KINDS = frozenset({"NetworkPolicy", "SecurityGroup", "Subnet", *CLUSTER_POLICY_KINDS})
 
 

@@ -1,9 +1,10 @@
 """The base classes for the faults of a packet, and the faults that any part of a path can have."""
 
-from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
 from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.reason import Reason
 from ko_tui.texts.catalog import read_texts
 from ko_tui.texts.i18n import N_, Phrase, tr
@@ -23,13 +24,36 @@ class Exit(Fault, frozen=True):
     packet_effect = Effect.LEAVES
 
 
-class Cause(Fault, frozen=True):
-    """Explains a loss, and decides nothing. Its fields are not facts."""
+class Delivered(Fault, frozen=True):
+    """The request and its reply arrive. Each variant has this key."""
 
-    severity = Severity.CRITICAL
+    key = "delivered"
+    packet_effect = Effect.PASSES
+
+
+class AtPlace(Fault, frozen=True):
+    """``place`` is the pod, node or port that decides about the packet."""
+
+    place: str
+
+
+def place_of(finding: Finding) -> str:
+    """Return the place that a finding states, or ""."""
+    fault = finding.fault
+    return fault.place if isinstance(fault, AtPlace) and "place" not in fault.not_in_facts else ""
+
+
+class TextOnly(Fault, frozen=True):
+    """Its fields only fill its texts, and are not facts."""
 
     def facts(self) -> dict[str, object]:
         return {}
+
+
+class Cause(TextOnly, frozen=True):
+    """Explains a loss, and decides nothing."""
+
+    severity = Severity.CRITICAL
 
 
 class Composed(Fault, frozen=True):
@@ -69,12 +93,11 @@ class PathUnread(Fault, frozen=True):
     packet_effect = Effect.NOT_READ
 
 
-class HopRow(Fault, frozen=True):
+class HopRow(AtPlace, frozen=True):
     """What the row of a hop states."""
 
     key_titles = tuple((part.value, "{name}: {text}") for part in Part)
     part: Part
-    place: str
     statement: str
     effect: Effect
 
@@ -104,3 +127,29 @@ class PhysicalRoute(HopRow, frozen=True):
     key = "physical_route"
     key_titles = ()
     title: str
+
+
+class PathSetting(Note, frozen=True):
+    """The setting behind a step that turns, translates or tags the packet."""
+
+    key = "path.setting"
+    title: str
+    owner: ObjectRef | None = None
+
+
+class BetweenNodes(TextOnly, frozen=True):
+    key = "between_nodes"
+    title = N_(
+        "Both nodes pass the packet, so the network between them probably drops the tunnel: {protocol} {port} "
+        "between {near} and {far}."
+    )
+    advice = N_(
+        "Check routes, firewalls and security groups between these addresses. To confirm it while pings run: ko-tui "
+        "follow {source} {address} icmp"
+    )
+    protocol: str
+    port: int
+    near: str
+    far: str
+    source: str
+    address: str

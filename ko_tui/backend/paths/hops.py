@@ -30,6 +30,17 @@ class InReply(Detail, frozen=True):
     is_reply: bool = True
 
 
+class AfterSyn(Detail, frozen=True):
+    """Whether the loss comes only after the SYN and its reply have passed."""
+
+    is_after_syn: bool = True
+
+
+def is_after_syn(finding: Finding) -> bool:
+    """Return whether a loss spares the SYN and its reply."""
+    return finding.detail(AfterSyn) == AfterSyn()
+
+
 class Hop(PathStep, frozen=True):
     """A step of a path with its explanation. Only ``effect`` and ``basis`` count for the outcome.
 
@@ -67,7 +78,7 @@ class Hop(PathStep, frozen=True):
         if self.finding:
             return self.finding
         row = UnreadRow if self.effect is Effect.NOT_READ else HopRow
-        return Finding.of(row(self.part, self.place, self.text, self.effect))
+        return Finding.of(row(self.place, self.part, self.text, self.effect))
 
     def in_reply(self) -> Hop:
         """Return the hop with a finding that is worded for a reply."""
@@ -136,5 +147,5 @@ def unread_gateway(address: str) -> Hop:
 
 
 def _on_physical_network(address: str, text: str, title: str) -> Hop:
-    fault = PhysicalRoute(Part.WIRE, address, text, Effect.NOT_READ, title)
+    fault = PhysicalRoute(address, Part.WIRE, text, Effect.NOT_READ, title)
     return Hop.of(Part.WIRE, address, Finding.of(fault), text)

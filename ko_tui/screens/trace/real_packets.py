@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.commands.query import Probe, check_need
+from ko_tui.backend.commands.trace.probe_faults import ProbeDiffers
 from ko_tui.backend.commands.trace.recent_changes import with_changes
 from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError
@@ -101,7 +102,7 @@ class RealPackets:
     def _show(self, result: Connection) -> None:
         screen = self._screen
         screen.notices.clear()
-        if result.works and any(each.key == "probe.differs" for each in result.diagnosis.findings):
+        if result.works and result.diagnosis.find(ProbeDiffers):
             screen.notices.show(tr("If the cluster has changed, press r to trace again."))
         if result.attempt:
             screen.failed_probe = result.diagnosis.deciding if result.works is False else None

@@ -8,13 +8,13 @@ from textual.widgets import Static
 
 from ko_tui.backend.access.recorded import RecordedPackets
 from ko_tui.backend.commands.trace.command import add_openflow, start_host_reads, with_whole_answer
+from ko_tui.backend.commands.trace.probe_faults import ProbeOutdated
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.debugger.fork import trace_beside
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.outdated import trace_requested_datapath
-from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import padded, plain
@@ -152,10 +152,7 @@ class VerdictScreen(BaseScreen):
         """Return a new trace as not checked if it passes, since the last probe may have seen what it cannot."""
         if self.failed_probe is None or not result.works:
             return result
-        title = tr("The last probe failed, and was not repeated: {why}", why=self.failed_probe.title)
-        return result.depending_on(
-            Hop.of(Part.PROBE, "", verdict_finding("probe.outdated", Effect.MAY_STOP, title))
-        )
+        return result.depending_on(Hop.of(Part.PROBE, "", Finding.of(ProbeOutdated(self.failed_probe.title))))
 
     def with_datapath(self, then: Callable[[DatapathTrace], object]) -> None:
         """Call ``then`` once the result has its trace through the nodes' OpenFlow tables."""

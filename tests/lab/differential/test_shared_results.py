@@ -51,7 +51,7 @@ def _by_source(destination: str, results: Iterable[SourceSummary]) -> Answers:
         verdict = (
             result.outcome,
             result.is_separate,
-            result.reason,
+            result.key,
             str(result.why),
             result.cause and result.cause.path,
         )

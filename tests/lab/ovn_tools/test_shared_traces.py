@@ -44,7 +44,7 @@ def results(
             request = parse_line(f"{pods[0].key} {target}")
             destination = find_destination(cluster, request.destination, "")
             for source, reach in tracer.results(request, tracer.roster.mask(pods), destination):
-                found[source.key, target] = reach.works, reach.reason
+                found[source.key, target] = reach.works, reach.key
     return found
 
 

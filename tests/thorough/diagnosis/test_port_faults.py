@@ -137,7 +137,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     assert f"grep -w {address}" in explained.next_steps[0] and not trace_reply(session, result).path.reply
     source, *words = line.split()
     one = reach_from(session, source, *words)
-    assert (one.works, one.why, one.reason) == (None, explained.headline, "port.shared_address")
+    assert (one.works, one.why, one.key) == (None, explained.headline, "port.shared_address")
 
 
 def test_what_leaves_for_the_internet_by_a_shared_address_may_not_be_answered() -> None:
@@ -180,7 +180,7 @@ def test_nothing_leaves_by_a_node_without_the_physical_network(line: str) -> Non
     assert explained.effect in STOPPING and explained.headline.startswith(lacks)
     source, *words = line.split()
     one = reach_from(session, source, *words)
-    assert (one.works, one.reason) == (False, "chassis.mapping")
+    assert (one.works, one.key) == (False, "chassis.mapping")
 
 
 def test_the_status_names_shared_addresses() -> None:

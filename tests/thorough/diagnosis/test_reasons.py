@@ -93,7 +93,7 @@ def test_a_pair_of_the_model_has_the_same_reason_in_reach_and_trace(destination:
     session = open_model()
     compared = 0
     for source, one in reach(session, parse_words(["everybody", *destination.split()])):
-        if not one.reason:
+        if not one.key:
             continue
         compared += 1
         try:
@@ -103,7 +103,7 @@ def test_a_pair_of_the_model_has_the_same_reason_in_reach_and_trace(destination:
             assert one.why in error.what
             continue
         explained = result.explained
-        assert result.diagnosis.reason_key == one.reason, source.key
+        assert result.diagnosis.reason_key == one.key, source.key
         told = " ".join([explained.headline, explained.cause, *explained.notes]).lower()
         assert one.why.lower() in told or one.cause, source.key
     session.close()

@@ -19,7 +19,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.control_plane.controller import controller_leases
 from ko_tui.backend.network.services.health_checks import HealthChecks
-from ko_tui.backend.paths.diagnosis.model import CAUSE_OF
+from ko_tui.backend.paths.diagnosis.model import CauseOf
 from ko_tui.cli.entry import main
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_rows import ChangedCluster
@@ -210,7 +210,7 @@ def test_a_floating_ip_is_entered_where_its_flow_accepts_the_old_mac_address() -
 def test_a_trace_advises_on_the_cause_first(cluster: ChangedCluster) -> None:
     apply(cluster, "Disconnected", "Unbound")
     result = ask(cluster, TraceQuery(("default/server", "default/multi-peer", "icmp"))).trace
-    (cause,) = (note for note in result.diagnosis.notes if CAUSE_OF in note.facts)
+    (cause,) = (note for note in result.diagnosis.notes if note.detail(CauseOf))
     assert result.diagnosis.next_steps[0].text == cause.next_step
 
 

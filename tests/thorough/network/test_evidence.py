@@ -14,7 +14,7 @@ from ko_tui.backend.commands.pod_states.port_states import EndpointChecks
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.status.subjects import StatusScope, check_scope
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.commands.trace.recent_changes import with_changes
+from ko_tui.backend.commands.trace.recent_changes import RecentChange, with_changes
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.dependencies import dependencies
@@ -29,7 +29,7 @@ from ko_tui.backend.network.objects.references import BrokenPodReference
 from ko_tui.backend.network.objects.subject import ObjectSettings
 from ko_tui.backend.network.ports.binding import Unexplained
 from ko_tui.backend.network.ports.interface import InterfaceDown
-from ko_tui.backend.paths.diagnosis.model import CAUSE_OF, CHANGE_NOTE
+from ko_tui.backend.paths.diagnosis.model import CauseOf
 from ko_tui.backend.paths.diagnosis.service_faults import SwitchVip
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.neighbour import UnresolvedNextHop
@@ -70,13 +70,13 @@ def edit(cluster: ChangedCluster, kind: str, key: str, part: str = "spec") -> No
 
 
 def edited(findings: list[Finding]) -> list[str]:
-    return [each.title for each in findings if each.key == CHANGE_NOTE and "editor" in each.title]
+    return [each.title for each in findings if each.key == RecentChange.key and "editor" in each.title]
 
 
 def test_a_node_that_responds_is_not_the_cause_of_a_down_interface(cluster: ChangedCluster) -> None:
     make(cluster, NotReady, InterfaceDown)
     first, *notes = trace(cluster, FROM_POD).findings
-    assert first.key == InterfaceDown.key and not any(CAUSE_OF in note.facts for note in notes)
+    assert first.key == InterfaceDown.key and not any(note.detail(CauseOf) for note in notes)
     assert NotReady.key in {note.key for note in notes}
     assert ask(cluster, Why(POD)).findings[0].key == InterfaceDown.key
 

@@ -106,7 +106,7 @@ def test_status_of_a_controller_that_is_down(
 def test_disconnected_controller_concerns_only_its_node(cluster: ChangedCluster) -> None:
     make(cluster, daemons.Disconnected)
     results = reach_all(cluster.session, parse_words(["all", "default/server"]))
-    assert (results[POD].works, results[POD].reason) == (None, daemons.Disconnected.key)
+    assert (results[POD].works, results[POD].key) == (None, daemons.Disconnected.key)
     assert results["default/client"].works
 
 

@@ -20,7 +20,9 @@ from ko_tui.backend.network.nodes.pinger import PASSED_SECONDS, Isolated, PodUnr
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.nodes.tunnels import WrongTunnelAddress
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
-from ko_tui.ovn.effects import Part
+from ko_tui.backend.paths.faults import FlowEnd
+from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.reason import Reason
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.nodes import NODE
 from tests.support.examples.pingers import OTHERS, log, lose_pings, ping_to, pod_on
@@ -130,6 +132,6 @@ def test_lost_pings_are_not_the_cause_of_a_loss_in_the_flows(cluster: ChangedClu
     log(cluster, ping("node", OTHERS[0], "172.18.0.3"))
     problems = check_subjects(Model(cluster.session), [NodeSubject.named(NODE)])
     ends = (find_endpoint(cluster.session, "default/web-1", ""),)
-    loss = ConnectionSummary(Outcome.FAILS, "no_backend", suspects=ends)
+    loss = ConnectionSummary(Outcome.FAILS, FlowEnd(Reason.NO_BACKEND, "", Effect.STOPS), suspects=ends)
     connections = PodConnections([TargetCheck("dns", {"default/web-1": loss})])
     assert problems.problems and with_problems(connections, problems) == connections

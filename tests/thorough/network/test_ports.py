@@ -48,7 +48,7 @@ def test_both_directions_are_affected(
     make(cluster, problem)
     assert traced(cluster, TO_POD) == traced(cluster, FROM_POD) == (verdict, problem.key)
     results = reach(cluster.session, parse_words(["all", "default/server", "tcp", "8080"]))
-    assert [source.key for source, result in results if result.reason == problem.key] == [POD]
+    assert [source.key for source, result in results if result.key == problem.key] == [POD]
 
 
 def test_mac_address_in_capitals_is_the_same(cluster: ChangedCluster) -> None:

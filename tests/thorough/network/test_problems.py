@@ -86,7 +86,7 @@ def test_commands_agree(cluster: ChangedCluster, example: Example) -> None:
         assert key in keys(trace.findings)
         result = reach_from(session, source, *words)
         assert bool(trace.ok) == bool(result.works) == example.is_allowed
-        assert result.reason == key or example.is_allowed
+        assert result.key == key or example.is_allowed
 
 
 @pytest.mark.sample(cases=1)
@@ -141,7 +141,7 @@ def test_grouping_the_sources_changes_no_answer(
         with question():
             answers.append(
                 {
-                    (source, *words): (result.outcome, result.reason, str(result.why), result.cause)
+                    (source, *words): (result.outcome, result.key, str(result.why), result.cause)
                     for words in destinations
                     for source, result in reach_all(
                         cluster.session, parse_words([EVERY_SOURCE, *words])

@@ -16,6 +16,7 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.network.gateways import pods as nat_gateway
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.backend.paths.connection.tracing import trace_request
+from ko_tui.backend.paths.faults import FlowEnd
 from ko_tui.backend.paths.reach import reachability as tracing
 from ko_tui.backend.paths.reach.reachability import reach
 from ko_tui.backend.paths.reach.renaming import renamed
@@ -23,8 +24,10 @@ from ko_tui.backend.paths.reach.tracer import DestinationTracer
 from ko_tui.backend.paths.trace import gateway
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.cli.entry import main
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
+from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import tr
 from tests.support.changed_model import Change, changed_model
 from tests.support.saved import ON_MODEL
@@ -49,7 +52,7 @@ def test_an_unused_policy_for_the_pods_of_a_node_is_named(model: Cluster) -> Non
     found = reached(changed_model(("sb", "Logical_Flow", policy, {"match": "0"})), "8.8.8.8 icmp")[
         "default/server"
     ]
-    assert (found.works, found.reason) == (False, "unused_policy")
+    assert (found.works, found.key) == (False, "unused_policy")
 
 
 def test_a_virtual_address_that_only_port_security_has_gets_no_policy_of_the_node() -> None:
@@ -64,7 +67,7 @@ def test_a_pod_that_its_port_group_lacks_is_named() -> None:
     addresses = {"addresses": ["set", ["10.16.0.10", "10.16.0.31"]]}
     changed = changed_model(("sb", "Address_Set", "ovn.default.kube.ovn.worker_ip4", addresses))
     found = reached(changed, "8.8.8.8 icmp")
-    assert found["default/client"].reason == "leaves" and found["default/server"].reason == "not_in_group"
+    assert found["default/client"].key == "leaves" and found["default/server"].key == "not_in_group"
     assert (
         found["default/server"].works is False
         and "ovn.default.kube.ovn.worker," in found["default/server"].why
@@ -100,7 +103,7 @@ def test_a_route_with_several_next_hops_is_judged_by_all(model: Cluster, hop: st
     explained = trace_request(both, parse_words(["default/server", "8.8.8.8", "icmp"])).explained
     assert explained.effect == verdict and found.works is (verdict != "stops_some")
     if verdict == "stops_some":
-        assert found.reason == "next_hops" and found.why == explained.headline
+        assert found.key == "next_hops" and found.why == explained.headline
         assert explained.headline.startswith(
             "Arrives via only 1 of 2 ECMP next hops: No port has 100.64.0.99"
         )
@@ -142,7 +145,7 @@ def test_a_gateway_may_translate_only_some(model: Cluster, monkeypatch: pytest.M
     monkeypatch.setattr(nat_gateway, "read_nat_rules", lambda *_: rules)
     each = reached(model, "8.8.8.8 icmp")
     assert (
-        each["default/server"].reason == "gateway_unread"
+        each["default/server"].key == "gateway_unread"
         and "no SNAT rule for 10.16.0.20" in each["prod/api-6b9f7"].why
     )
     monkeypatch.setattr(tracing, "MIN_SOURCES_TO_GROUP", 0)
@@ -154,7 +157,10 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
     other = Endpoint("pod", "b", "ns", ips=("10.0.0.10",), lsp="b.ns")
     why = tr("Port {port} may not send from {address}.", port="a.ns", address="10.0.0.1")
     known = ConnectionSummary(
-        Outcome.FAILS, "port_security", why, cause=ObjectRef("Pod", "a", namespace="ns")
+        Outcome.FAILS,
+        FlowEnd(Reason.PORT_SECURITY, why, Effect.STOPS),
+        why,
+        cause=ObjectRef("Pod", "a", namespace="ns"),
     )
     seen = renamed(known, (one, other))
     assert seen.why == "Port b.ns may not send from 10.0.0.10."
@@ -163,7 +169,7 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
 
 def test_what_is_outside_is_not_judged_by_what_answers_there(model: Cluster) -> None:
     found = reached(model, "8.8.8.8 icmp")
-    assert found["default/client"].outcome is Outcome.ALLOWED and found["default/client"].reason == "leaves"
+    assert found["default/client"].outcome is Outcome.ALLOWED and found["default/client"].key == "leaves"
     assert found["default/web-0"].outcome is Outcome.ALLOWED, "its next hop need not be resolved yet"
     assert found["vpc2/tenant-a"].works is False
 

@@ -30,7 +30,10 @@ from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.services.lost_endpoints import LostEndpoints
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
+from ko_tui.backend.paths.faults import FlowEnd
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.reason import Reason
 from ko_tui.util.escaping import utc_time
 from tests.support.changed_model import NO_NODE, changed_model
 from tests.support.changed_rows import ChangedCluster
@@ -78,7 +81,10 @@ def failure_of(name: str, reason: str, cause: ObjectRef | None = None) -> dict[s
     pod = Endpoint("pod", name, namespace="a")
     return {
         pod.key: ConnectionSummary(
-            Outcome.BLOCKED if cause else Outcome.FAILS, reason, cause=cause, suspects=(pod,)
+            Outcome.BLOCKED if cause else Outcome.FAILS,
+            FlowEnd(Reason(reason), "", Effect.STOPS),
+            cause=cause,
+            suspects=(pod,),
         )
     }
 

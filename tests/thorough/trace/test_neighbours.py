@@ -56,7 +56,7 @@ def test_facts_of_the_ends_need_no_mac_address(line: str, key: str) -> None:
     session = changed_model()
     diagnosis = trace_request(session, parse_line(line)).diagnosis
     found = reach_from(session, *line.split())
-    assert (diagnosis.reason_key, found.reason) == (key, key)
+    assert (diagnosis.reason_key, found.key) == (key, key)
     assert (found.works, found.why) == (False, diagnosis.headline)
 
 

@@ -70,6 +70,6 @@ def test_pods_that_are_alike_do_not_share_a_tie(
         )
     monkeypatch.setattr(reachability, "MIN_SOURCES_TO_GROUP", 0)
     results = reach_all(cluster.session, request)
-    assert [source for source, summary in results.items() if summary.reason == "undefined_path"] == [
+    assert [source for source, summary in results.items() if summary.key == "undefined_path"] == [
         "default/server"
     ]

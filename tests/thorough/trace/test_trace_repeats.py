@@ -53,7 +53,7 @@ def test_a_switch_in_userspace_loses_the_first_connection() -> None:
     found = reach_all(session, parse_words(["all", *line.split()[1:]]))
     one = found["default/client"]
     assert (one.works, one.is_partial, one.why) == (False, True, diagnosis.headline)
-    assert one.reason == diagnosis.reason_key == "first_connection"
+    assert one.key == diagnosis.reason_key == "first_connection"
     assert main([ON_MODEL, "trace", *line.split()]) == 1
 
 

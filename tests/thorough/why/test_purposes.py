@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.registry import KINDS, WORKLOAD_KINDS
 from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.commands.trace.unused_gateways import UNUSED_GATEWAY
+from ko_tui.backend.commands.trace.unused_gateways import UnusedGateway
 from ko_tui.backend.commands.why.purposes import PURPOSES
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.facts.controller_flags import tproxy_flag
@@ -171,16 +171,16 @@ def test_a_service_uses_the_recorded_connection_of_a_snapshot() -> None:
 def test_a_trace_names_the_egress_gateway_that_it_misses(spec: dict[str, object], is_named: bool) -> None:
     cluster = saved(DEMO)
     cluster.add_object("VpcEgressGateway", {"metadata": {"name": "gw", "namespace": "prod"}, "spec": spec})
-    assert bool(with_key(trace(cluster, "default/server 8.8.8.8 tcp 443"), UNUSED_GATEWAY)) is is_named
-    assert bool(with_key(why(cluster, "default/server"), UNUSED_GATEWAY)) is is_named
-    assert not with_key(trace(cluster, "default/server default/client tcp 8080"), UNUSED_GATEWAY)
+    assert bool(with_key(trace(cluster, "default/server 8.8.8.8 tcp 443"), UnusedGateway.key)) is is_named
+    assert bool(with_key(why(cluster, "default/server"), UnusedGateway.key)) is is_named
+    assert not with_key(trace(cluster, "default/server default/client tcp 8080"), UnusedGateway.key)
 
 
 def test_a_trace_names_the_nat_rule_that_it_misses() -> None:
     cluster = saved(DEMO)
     status = {"ready": True, "vpc": "ovn-cluster", "v4IpCidr": "10.16.0.0/16", "v4Eip": "203.0.113.99"}
     cluster.add_object("OvnSnatRule", {"metadata": {"name": "out"}, "status": status})
-    (note,) = with_key(trace(cluster, "default/server 8.8.8.8 tcp 443"), UNUSED_GATEWAY)
+    (note,) = with_key(trace(cluster, "default/server 8.8.8.8 tcp 443"), UnusedGateway.key)
     assert note.cause and note.cause.key == ("OvnSnatRule", "out")
 
 
@@ -260,7 +260,7 @@ def test_the_address_of_a_rule_is_not_served_in_another_vpc() -> None:
     assert trace(cluster, "shop/client svc/tenant/slr-tapi").outcome == "fails"
     result = why(cluster, "svc/tenant/slr-tapi")
     assert result.ok
-    assert all(row.is_exempt for row in result.sources if row.summary.reason == "not_balanced")
+    assert all(row.is_exempt for row in result.sources if row.summary.key == "not_balanced")
 
 
 def test_a_route_without_its_next_hop_is_only_related_to_the_objects_in_its_vpc() -> None:

@@ -12,7 +12,7 @@ from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.trace.query import TraceQuery
-from ko_tui.backend.commands.trace.unmet_settings import UNMET_SETTING
+from ko_tui.backend.commands.trace.unmet_settings import UnmetSetting
 from ko_tui.backend.commands.why.objects import DIFFERING_FIELD, ObjectReport
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.current import current_model
@@ -151,7 +151,7 @@ def test_a_password_is_not_shown() -> None:
 def test_a_trace_notes_the_fields_on_its_path(words: str, field: str) -> None:
     cluster = open_session(SessionOptions(snapshot=str(FOLDER / "second-external-subnet.kosnap")))
     findings = TraceQuery(tuple(words.split())).run(cluster).findings
-    assert field in [finding.facts["field"] for finding in findings if finding.key == UNMET_SETTING]
+    assert field in [finding.facts["field"] for finding in findings if finding.key == UnmetSetting.key]
 
 
 def test_a_pod_with_another_mtu_does_not_pass() -> None:
@@ -233,5 +233,5 @@ def test_a_trace_notes_an_affinity_that_the_rows_lack() -> None:
     cluster = ChangedCluster()
     cluster.patch_object("Service", "shop/web", spec={"sessionAffinity": "ClientIP"})
     findings = TraceQuery(("default/client", "svc/shop/web", "tcp", "80")).run(cluster.session).findings
-    notes = [finding.facts for finding in findings if finding.key == UNMET_SETTING]
+    notes = [finding.facts for finding in findings if finding.key == UnmetSetting.key]
     assert notes == [{"field": "spec.sessionAffinity", "effect": "differs"}]

@@ -81,7 +81,7 @@ def test_a_tracer_that_lacks_a_gateway_mac_is_freed_without_the_garbage_collecto
     with closing(open_model()) as cluster, gc_paused():
         roster = Roster(cluster.inventory().endpoints)
         tracer = DestinationTracer(cluster, request, roster.endpoints[request.destination], roster)
-        assert tracer.trace(roster.endpoints[request.source])[0].summary.reason == "no_mac"
+        assert tracer.trace(roster.endpoints[request.source])[0].summary.key == "no_mac"
         reference = weakref.ref(tracer)
         del tracer
         assert reference() is None

@@ -114,7 +114,7 @@ def test_unknown_verdict_on_the_reply_is_no_tick(cluster: ChangedCluster, words:
     trace = TraceQuery((source.key, *words)).run(cluster.session)
     result = reach_from(cluster.session, source.key, *words)
     if words[0] == POD:
-        assert (trace.ok, result.works, result.reason) == (None, None, inside.NoDefaultRoute.key)
+        assert (trace.ok, result.works, result.key) == (None, None, inside.NoDefaultRoute.key)
     else:
         assert not result.works
         assert not trace.ok

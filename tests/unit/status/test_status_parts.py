@@ -23,10 +23,13 @@ from ko_tui.backend.network.control_plane.workloads import ComponentHealth
 from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
+from ko_tui.backend.paths.faults import FlowEnd
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.explain.changes.northbound import ObjectChange
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
+from ko_tui.ovn.reason import Reason
 from ko_tui.render.glyphs import use_glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
@@ -78,7 +81,9 @@ def summary(model: StatusModel) -> str:
 def failing(count: int) -> PodConnections:
     results = {f"a/p{number}": ConnectionSummary(Outcome.ALLOWED) for number in range(10)}
     for pod in list(results)[:count]:
-        results[pod] = ConnectionSummary(Outcome.FAILS, "acl", "denied", request=TraceRequest(pod, ""))
+        results[pod] = ConnectionSummary(
+            Outcome.FAILS, FlowEnd(Reason.ACL, "", Effect.STOPS), "denied", request=TraceRequest(pod, "")
+        )
     return PodConnections([TargetCheck("dns", results)])
 
 

@@ -13,10 +13,12 @@ from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.diagnosis import details, routing_subjects
 from ko_tui.backend.paths.diagnosis.flow_notes import TunnelNotShown
 from ko_tui.backend.paths.diagnosis.traced_packet import translates_destination
+from ko_tui.backend.paths.faults import FlowEnd
 from ko_tui.backend.paths.hops import Basis, Hop, Part, obstacle
 from ko_tui.backend.paths.reach import examples
 from ko_tui.backend.paths.trace import outdated
 from ko_tui.ovn.effects import Effect
+from ko_tui.ovn.reason import Reason
 
 
 @pytest.mark.parametrize(
@@ -102,7 +104,9 @@ def test_a_failed_reply_is_a_certain_loss_on_the_way_back(
 def test_only_a_block_is_described_by_the_headline_of_its_connection(outcome: Outcome, start: str) -> None:
     diagnosis = Facts(summary=None, headline="Dropped.", causes=[Facts(title="The cause.")])
     result = Facts(diagnosis=diagnosis, works=False, outcome=outcome, headline="Blocked by np1.")
-    assert summary._describe(result, Facts(key="acl")) == f"{start} The cause."
+    assert (
+        summary._describe(result, Facts(fault=FlowEnd(Reason.ACL, "", Effect.STOPS))) == f"{start} The cause."
+    )
 
 
 def test_a_packet_from_outside_enters_on_the_node_of_the_routers_port(

@@ -73,7 +73,7 @@ def choose_rule(
 def uncounted_drop(predicted: PathRecord | None, counters: Collection[KernelCounter]) -> Finding | None:
     """Return a predicted drop by a rule that has no counter, as in nftables."""
     fault = predicted.finding if predicted else None
-    if fault is None or fault.key != faults.FIREWALL.key or fault.verdict in UNCERTAIN:
+    if fault is None or fault.key != faults.FirewallDrops.key or fault.verdict in UNCERTAIN:
         return None
     has_counter = any(counter.rule == fault.facts.get("rule") for counter in counters)
     return None if has_counter else replace(fault, verdict=None)

@@ -31,9 +31,7 @@ def check_route(stacks: Stacks, name: str, packet: KernelPacket, interface: str)
     def check_device(kernel: Kernel) -> None:
         route = kernel.route(packet)
         if route.device != interface:
-            raise faults.WRONG_ROUTE.at(
-                kernel.place, address=packet.destination, route=route.description, family=packet.family
-            )
+            raise faults.WrongRoute(kernel.place, packet.destination, route.description, packet.family).end()
 
     if name not in stacks or not interface:
         return None

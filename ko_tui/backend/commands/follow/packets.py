@@ -239,7 +239,7 @@ def _root_cause_of_silence(path: PathCapture, nodes: WatchedNodes, symptom: Find
     finding = known_cause(evidence.cluster, path, plan.source.node)
     if finding is None and plan.request.dst_mac == PLACEHOLDER_MAC:
         return predict_drop(evidence.cluster, path, evidence.cancel)
-    if finding is None and symptom.key == faults.SILENT_HOP.key:
+    if finding is None and symptom.key == faults.SilentHop.key:
         return check_dropped_arp(path.points[0], evidence)
     return finding
 

@@ -31,7 +31,7 @@ def fault_in(stacks: Stacks, name: str, step: Step, stack: Stack | None = None) 
         except PathEnds as end:
             fault = end.hop.finding if end.hop else None
             # For a trace, a failed neighbour entry may be old. Here packets have just been lost.
-            if fault and (fault.verdict not in UNCERTAIN or fault.key == faults.SILENT_HOP.key):
+            if fault and (fault.verdict not in UNCERTAIN or fault.key == faults.SilentHop.key):
                 return replace(fault, verdict=None)
     return None
 

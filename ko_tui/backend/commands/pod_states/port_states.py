@@ -19,6 +19,7 @@ from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.doubts import StaleData
 from ko_tui.backend.model.facts.nodes import OPEN_VSWITCH
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
+from ko_tui.backend.model.fault import Category
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import cluster_findings, finding_of, in_brief, is_of_problem, pod_finding
 from ko_tui.backend.model.problem import Cost, Problem, Subject
@@ -188,13 +189,13 @@ class EndpointTraces(Struct, frozen=True, dict=True):
         policy = self.policies_of(endpoint).note
         return [*failed, policy] if policy else failed
 
-    def reasons(self, endpoint: Endpoint, result: CheckResult) -> set[str]:
-        """Return the keys of the reasons for which connections of an endpoint fail, and of their causes."""
+    def reasons(self, endpoint: Endpoint, result: CheckResult) -> set[Category | None]:
+        """Return the categories of the faults for which connections of an endpoint fail, and of their causes."""
         results = (check.results.get(endpoint.key) for check in (self.connections or PodConnections()).checks)
         losses = [loss for loss in results if loss and loss.is_lost and not loss.is_intended]
         problems = [loss.problem for loss in losses if loss.problem]
         causes = filter(None, map(result.causes.get, problems))
-        return {*(loss.reason for loss in losses), *(problem.key for problem in (*problems, *causes))}
+        return {*(loss.category for loss in losses), *(problem.category for problem in (*problems, *causes))}
 
     @property
     def names(self) -> set[str]:
@@ -269,9 +270,9 @@ def endpoint_findings(endpoint: Endpoint, checks: EndpointChecks, traces: Endpoi
     return findings
 
 
-def is_bystander(finding: Finding, reasons: Collection[str]) -> bool:
+def is_bystander(finding: Finding, reasons: Collection[Category | None]) -> bool:
     """Return whether connections fail for some ``reasons``, and a finding is of another problem."""
-    return bool(reasons) and is_of_problem(finding) and finding.key not in reasons
+    return bool(reasons) and is_of_problem(finding) and finding.fault.category not in reasons
 
 
 def _why_no_port(endpoint: Endpoint, findings: Sequence[Finding]) -> Finding | None:

@@ -14,6 +14,7 @@ from ko_tui.backend.commands.snapshot.own_traffic import Ends, ends_of
 from ko_tui.backend.commands.trace.command import with_round_trip
 from ko_tui.backend.commands.trace.name_lookup import lookup_request
 from ko_tui.backend.commands.trace.probe import with_counted_probe
+from ko_tui.backend.commands.trace.probe_faults import ProbeNotCounted, ProbeNotRun
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.unread import UnreadError, read_or
@@ -23,7 +24,7 @@ from ko_tui.backend.paths.connection.round_trip import read_whole_path
 from ko_tui.backend.paths.connection.service import show_endpoint
 from ko_tui.backend.paths.connection.tracing import trace_request, trace_whole_path
 from ko_tui.backend.paths.connection.traffic import own_connections, reads_for_traffic
-from ko_tui.backend.paths.faults import PathUnread
+from ko_tui.backend.paths.faults import AtPlace, PathUnread
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.ofproto import trace_datapath
 from ko_tui.backend.paths.trace.recorded import connection_key
@@ -55,10 +56,7 @@ def tried(cluster: Cluster, plan: TracePlan, cancel: Cancel, frontend: Frontend)
         result = with_round_trip(cluster, trace_whole_path(cluster, plan, cancel=cancel), cancel, frontend)
     with fresh_facts():
         result = with_counted_probe(cluster, result, cancel)
-    if failure := next(
-        (each for each in result.diagnosis.findings if each.key in ("probe.not_run", "probe.not_counted")),
-        None,
-    ):
+    if failure := result.diagnosis.find(ProbeNotRun, ProbeNotCounted):
         frontend.note(failure.title)
     return NamedConnection(plan, result.packets)
 
@@ -94,9 +92,8 @@ def _record(
     if traced.works is False:  # otherwise each endpoint has been read
         for endpoint in list(traced.endpoints)[:MAX_ENDPOINTS]:
             _read_path(cluster, show_endpoint(cluster, traced, endpoint, cancel=cancel), cancel)
-    gaps = (each for each in result.diagnosis.findings if each.key == PathUnread.key)
-    gap = next(gaps, None) if result.works is None else None
-    unread = gap.title if gap and "place" in gap.facts else ""
+    gap = result.diagnosis.find(PathUnread) if result.works is None else None
+    unread = gap.title if gap and isinstance(gap.fault, AtPlace) else ""
     return RecordedConnection(
         connection_key(traced.plan), at, result.works, has_gap=result.works is None
     ), unread

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.model.crashes import (
     Crash,
 )
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from ko_tui.texts.i18n import N_, abbreviate, join, tr
@@ -24,8 +25,13 @@ TARGET_PHRASES: Mapping[Target, str] = {
 }
 
 
-OTHER_VPC_DNS = "other_vpc_dns"
 """The reason of a failure of a pod in a custom VPC that uses the cluster's DNS. Without a VpcDns, it is intended."""
+
+
+class OtherVpcDns(Fault, frozen=True):
+    key = "other_vpc_dns"
+    title = N_("It uses the cluster's DNS at {address}, which its VPC cannot reach.")
+    address: str
 
 
 class PodConnection(Struct, frozen=True):

@@ -7,9 +7,9 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.status.advice import with_own_advice
 from ko_tui.backend.commands.status.connections import (
-    OTHER_VPC_DNS,
     TARGET_NAMES,
     TARGET_PHRASES,
+    OtherVpcDns,
     PodConnection,
     PodConnections,
     Target,
@@ -21,8 +21,8 @@ from ko_tui.backend.model.crashes import (
     findings_of,
     without_repeated_crashes,
 )
+from ko_tui.backend.model.fault import Category
 from ko_tui.backend.model.finding import Finding, caused_by, causes_first, plain_facts
-from ko_tui.backend.model.outcome import LOST_REPLY
 from ko_tui.backend.model.problem import ObservedLoss, Problem
 from ko_tui.backend.model.severity import RANK, Severity
 from ko_tui.backend.model.untyped import untyped_finding
@@ -45,12 +45,14 @@ from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.backend.network.services.rows import ServiceRows
 from ko_tui.backend.network.subnets.rows.differences import EgressRows, NatRows
-from ko_tui.backend.paths.connection.summary import LIKE_SAMPLE, ConnectionSummary
-from ko_tui.backend.paths.diagnosis.model import SERVICE_SUMMARY
-from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS
+from ko_tui.backend.paths.connection.reply import ReplyLost
+from ko_tui.backend.paths.connection.summary import ConnectionSummary, LikeSample
+from ko_tui.backend.paths.diagnosis.route_rules import UnownedNextHop
+from ko_tui.backend.paths.trace.ofproto_model import NodeDiffers
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.reason import BY_ACLS, Reason
 from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
 
 MAX_NAMED = 3  # pods in the evidence
@@ -68,8 +70,6 @@ _POD_TITLES = {
     ("api", True): N_("reaches only some API servers: {why}"),
 }
 """By the target, and by whether the loss is partial."""
-_MAY_BE_FILTERED = ("acl", "acl_default", "reject", LOST_REPLY, SERVICE_SUMMARY)
-_MAY_BE_ON_NODE = (NODE_DIFFERS, LOST_REPLY, SERVICE_SUMMARY)
 _HARMLESS_ROWS = (NoDhcpOptions.key, NoPortSecurity.key)
 # A packet that is not routed needs none of these:
 _ROUTED_CASES = ("balancer", "gateway")
@@ -87,18 +87,20 @@ _PARTIAL_PHRASES = {**TARGET_PHRASES, "dns": N_("the DNS servers"), "api": N_("t
 def with_problems(connections: PodConnections, result: CheckResult) -> PodConnections:
     """Return the connections with the problem behind each failure. What a faulty policy blocks is not intended."""
     problems = EndpointProblems(result)
-    by_key = {problem.key: problem for problem in reversed(result.problems)}
+    by_category: dict[Category | None, Problem] = {
+        problem.category: problem for problem in reversed(result.problems)
+    }
 
     def explained(failure: PodConnection) -> PodConnection:
         loss = failure.summary
-        if loss.reason == NoEndpoints.key:  # that is only a note, so take its cause or a fault of the Service
+        if loss.is_like(NoEndpoints):  # that is only a note, so take its cause or a fault of the Service
             own = problems.of_object(ObjectRef("Service", loss.request.destination.removeprefix("svc/")))
             candidates = (result.causes.get(item, item) for item in own)
             problem = next((item for item in candidates if item.severity is not Severity.INFO), None)
         elif loss.cause is not None:
             problem = _problem_of_rule(loss, problems.of_object(loss.cause))
         else:
-            problem = _problem_on_path(failure, problems, by_key.get(loss.reason))
+            problem = _problem_on_path(failure, problems, by_category.get(loss.category))
         return replace(failure, summary=replace(loss, problem=problem)) if problem else failure
 
     return connections.with_results(list(map(explained, connections.failures())))
@@ -111,7 +113,7 @@ def _problem_of_rule(failure: ConnectionSummary, problems: Sequence[Problem]) ->
             each
             for each in problems
             if not isinstance(each, HarmlessDifference)
-            and (not isinstance(each, UnownedAddress) or failure.reason == "unowned_address")
+            and (not isinstance(each, UnownedAddress) or failure.is_like(UnownedNextHop))
         ]
         return min(problems, key=lambda problem: RANK[problem.severity], default=None)
     names = {name for end in failure.suspects for name in (end.key, end.display_key, end.lsp)}
@@ -139,27 +141,27 @@ def _problem_on_path(
     )
     faults = list(filter(_can_lose_packets, of_ends))
     if traced is not None and traced.severity is not Severity.INFO:
-        return next((problem for problem in faults if problem.key == traced.key), traced)
+        return next((problem for problem in faults if problem.category == traced.category), traced)
     possible = (problem for problem in faults if _can_cause(problem, failure))
     return min(possible, key=lambda problem: isinstance(problem, PolicyDifference), default=None)
 
 
 def _can_cause(problem: Problem, failure: PodConnection) -> bool:
     """Return whether a fault is in a part of the logical flows that a lost connection uses."""
-    reason = failure.summary.reason
+    loss = failure.summary
     # The problem is only a symptom, or the connection ends in the pod.
-    if isinstance(problem, ObservedLoss) or failure.summary.place == failure.pod:
+    if isinstance(problem, ObservedLoss) or loss.place == failure.pod:
         return False
     if isinstance(problem.subject, NodeSubject) and not problem.is_in_flows:
-        return reason in _MAY_BE_ON_NODE and bool(
+        return loss.is_like(NodeDiffers, ReplyLost) and bool(
             problem.packet_effect is Effect.STOPS or problem.stops & NEEDS_FLOWS
         )
     if isinstance(problem, PolicyDifference):
-        return reason in _MAY_BE_FILTERED
+        return loss.flow_reason in BY_ACLS or loss.is_like(ReplyLost)
     if isinstance(problem, Difference):
         if problem.case == "dhcp" or problem.key in _HARMLESS_ROWS:
             return False
-        is_routed = failure.target != "gateway" and reason != "port_security"
+        is_routed = failure.target != "gateway" and loss.flow_reason is not Reason.PORT_SECURITY
         return is_routed or not (problem.case in _ROUTED_CASES or problem.key in _ROUTED_ROWS)
     return problem.is_in_flows or not isinstance(problem.subject, Nic)
 
@@ -183,7 +185,9 @@ def with_connections(cluster: Cluster, health: Health, connections: PodConnectio
 
 def why_unfinished(connections: PodConnections) -> str | None:
     """Return why some traces that were tried have no result."""
-    if unread := {pod: each.why for pod, each in connections.unread().items() if each.reason != LIKE_SAMPLE}:
+    if unread := {
+        pod: each.why for pod, each in connections.unread().items() if not isinstance(each.fault, LikeSample)
+    }:
         return join(": ", (abbreviate(sorted(unread), MAX_NAMED), unread[min(unread)]))
     return connections.not_checked if connections.is_error else None
 
@@ -201,7 +205,9 @@ def connection_findings(connections: PodConnections, causes: Sequence[Finding] =
 
 def _with_extent(finding: Finding, first: PodConnection, connections: PodConnections) -> Finding:
     """Return the finding of a sample with the number of pods that it leaves in doubt."""
-    count = sum(each.reason == LIKE_SAMPLE for each in connections.check(first.target).unchecked.values())
+    count = sum(
+        isinstance(each.fault, LikeSample) for each in connections.check(first.target).unchecked.values()
+    )
     if not count or first not in connections.followed:
         return finding
     effect = plural(
@@ -250,7 +256,7 @@ def _groups(
 
 def _cause_key(failure: ConnectionSummary) -> Hashable:
     cause = failure.cause
-    return (cause.kind, cause.path, cause.uuid) if cause else failure.reason == OTHER_VPC_DNS
+    return (cause.kind, cause.path, cause.uuid) if cause else isinstance(failure.fault, OtherVpcDns)
 
 
 def _finding(failures: Sequence[PodConnection], root: Finding | None) -> Finding:
@@ -258,7 +264,7 @@ def _finding(failures: Sequence[PodConnection], root: Finding | None) -> Finding
     pods = list(dict.fromkeys(failure.pod for failure in failures))
     targets = list(dict.fromkeys(failure.target for failure in failures))
     named = abbreviate(pods, MAX_NAMED)
-    facts = {"count": len(pods), "pods": named, "why": first.why, "reason": first.reason}
+    facts = {"count": len(pods), "pods": named, "why": first.why, "reason": first.key}
     facts |= {"targets": targets, "objects": pods, **first.packet}
     finding = untyped_finding(
         first.severity,
@@ -296,7 +302,7 @@ def pod_state(target: Target, failure: ConnectionSummary) -> Finding | None:
     if failure.is_intended and target != "dns":
         return None
     cause = failure.cause or ObjectRef("", "")
-    next_hop = cause.detail.rpartition(" via ")[2] if failure.reason == "misrouted" else ""
+    next_hop = cause.detail.rpartition(" via ")[2] if failure.flow_reason is Reason.MISROUTED else ""
     facts = {"why": failure.why, "hop": next_hop, "name": cause.path, **failure.packet}
     title = _pod_title(target, failure, next_hop)
     return untyped_finding(

@@ -32,6 +32,7 @@ from ko_tui.backend.commands.status.tracing import MAX_SERVERS, dns_servers
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.crashes import Crash, collecting_crashes, run_check
 from ko_tui.backend.model.current import using_model
+from ko_tui.backend.model.fault import Category
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.outcome import Outcome
@@ -42,6 +43,7 @@ from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, like_sample, summarize_connection
+from ko_tui.backend.paths.diagnosis.endpoint_rules import PodEnded
 from ko_tui.util.clock import now
 
 TURN_SECONDS = 300.0  # between the samples that an open screen follows
@@ -61,16 +63,16 @@ class _Reading(NamedTuple):
     time: float = 0.0
 
     @property
-    def state(self) -> tuple[str, Target, Outcome, str]:
+    def state(self) -> tuple[str, Target, Outcome, Category | None]:
         """A value that stays the same for as long as the result does."""
-        return self.pod.key, self.target, self.summary.outcome, self.summary.reason
+        return self.pod.key, self.target, self.summary.outcome, self.summary.category
 
     def holds_for(self, connections: PodConnections) -> bool:
         """Return whether the logical flows still have the result with which it was followed."""
         logical = connections.check(self.target).results.get(self.pod.key)
-        return logical is not None and (logical.outcome, logical.reason) == (
+        return logical is not None and (logical.outcome, logical.category) == (
             self.logical.outcome,
-            self.logical.reason,
+            self.logical.category,
         )
 
 
@@ -286,7 +288,7 @@ def _follow(
     return [
         each._replace(summary=each.logical if _are_blocked(each.logical, summary) else summary, time=now())
         for each, summary in zip(wanted, summaries, strict=True)
-        if summary.reason != "ended"
+        if not isinstance(summary.fault, PodEnded)
     ]
 
 
@@ -328,7 +330,7 @@ def _choose_samples(
     for target in _TARGETS:
         of_target: dict[str, list[_Reading]] = {}
         for each in _candidates(pods, connections.check(target)):
-            if each.logical.works and not (each.logical.reason and each.pod.vlan):
+            if each.logical.works and not (each.logical.fault and each.pod.vlan):
                 of_target.setdefault(each.pod.node, []).append(each)
         samples |= of_target
     return samples

@@ -9,6 +9,7 @@ from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.current import using_model
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.model import Model
@@ -17,7 +18,7 @@ from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.nodes.pinger import PingerProblem
 from ko_tui.backend.paths.connection.round_trip import follow_connections
-from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
+from ko_tui.backend.paths.faults import BetweenNodes
 from ko_tui.backend.paths.trace.request import parse_words
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import LOSING, PASSING
@@ -44,13 +45,13 @@ def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: C
     if first is None:
         return list(findings)
     connection = losses[first.key, first.object].connection
-    traced = run_check(traces.of, connection, lambda: _trace(cluster, first.key, connection))
+    traced = run_check(traces.of, connection, lambda: _trace(cluster, first.fault, connection))
     if isinstance(traced, Crash):
         return [*findings, traced]
     return [_with_trace(item, traced) if item is first else item for item in findings]
 
 
-def _trace(cluster: Cluster, key: str, connection: Sequence[str]) -> Finding:
+def _trace(cluster: Cluster, problem: Fault, connection: Sequence[str]) -> Finding:
     """Return the verdict on a connection, apart from the pingers. Raises only when cancelled."""
     model = Model(cluster, is_narrow=True)
     model.uses_pingers = False
@@ -58,14 +59,14 @@ def _trace(cluster: Cluster, key: str, connection: Sequence[str]) -> Finding:
         (result,) = follow_connections(cluster, [parse_words(connection)], current_cancel())
     if isinstance(result, KoError):
         return unread_finding(UnreadError.of(result, N_("The path")))
-    return read_or(None, loss_between_nodes, key, result) or result.diagnosis.deciding
+    return read_or(None, loss_between_nodes, problem, result) or result.diagnosis.deciding
 
 
 def _with_trace(loss: Finding, verdict: Finding) -> Finding:
     if verdict.verdict in LOSING:
         seen = tr("Cause: {text}", text=verdict.title)
         loss = replace(loss, cause=verdict.cause or loss.cause)
-    elif verdict.key == BETWEEN_NODES:
+    elif isinstance(verdict.fault, BetweenNodes):
         seen = verdict.title
         loss = replace(loss, next_step=verdict.next_step)
     elif verdict.verdict not in PASSING:

@@ -18,7 +18,12 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.vpcs import VpcDns
 from ko_tui.backend.access.progress import step
 from ko_tui.backend.access.source import Cancel, ForbiddenError, NotInSnapshotError, RequestCancelledError
-from ko_tui.backend.commands.status.connections import OTHER_VPC_DNS, PodConnections, Target, TargetCheck
+from ko_tui.backend.commands.status.connections import (
+    OtherVpcDns,
+    PodConnections,
+    Target,
+    TargetCheck,
+)
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     collecting_crashes,
@@ -26,6 +31,7 @@ from ko_tui.backend.model.crashes import (
 )
 from ko_tui.backend.model.facts.controller import controller_flags
 from ko_tui.backend.model.facts.controller_flags import disabling_flag
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.names.kinds import list_optional
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, service_ports
 from ko_tui.backend.model.node_limit import MAX_NODES, NodeLimit
@@ -34,6 +40,8 @@ from ko_tui.backend.network.objects.ignored import Ignored
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_addresses, known_backends
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
+from ko_tui.backend.paths.diagnosis.endpoint_rules import OtherVpc
+from ko_tui.backend.paths.diagnosis.kernel_rules import NeedsOtherNic, NicSends
 from ko_tui.backend.paths.reach.reachability import EndpointFilter, Reachability, any_endpoint
 from ko_tui.backend.paths.reach.results import SourceSummary
 from ko_tui.backend.paths.reach.tracer import TargetPort
@@ -44,13 +52,18 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import Protocol, host_of
 from ko_tui.texts.i18n import N_, join, tr
 
-NO_VPC_DNS = "no_vpc_dns"
 """The reason of a failure if a VpcDns has no Service."""
-_NOT_MEANT_TO_ARRIVE = ("other_vpc", "other_nic", "nic_sends")
 _VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
 MAX_SERVERS = 4  # of DNS and the API, whose nodes are queried for the sake of their clients
 MAX_FEW = 150
 """The number of endpoints up to which their own checks and traces cost less than those of a large cluster."""
+
+
+class NoVpcDns(Fault, frozen=True):
+    """The VpcDns of a custom VPC has no Service."""
+
+    key = "no_vpc_dns"
+    title: str
 
 
 @background_work()
@@ -157,7 +170,9 @@ class _Targets:
             yield from self._to_vpc_dns(server.name, service, usual, pods)
         else:
             why, advice = self._why_no_service(server.name)
-            loss = ConnectionSummary(Outcome.FAILS, NO_VPC_DNS, why, advice, ObjectRef("VpcDns", server.name))
+            loss = ConnectionSummary(
+                Outcome.FAILS, NoVpcDns(why), why, advice, ObjectRef("VpcDns", server.name)
+            )
             yield TargetCheck(
                 "dns", {pod.key: replace(loss, request=TraceRequest(pod.key, "")) for pod in pods}
             )
@@ -196,10 +211,11 @@ class _Targets:
             pod for pod in pods if pod.resolver == CLUSTER_DNS and pod.nic_to(usual.ips).key == pod.key
         ]
         check = self._trace("dns", usual, Protocol.UDP, 53, clients)
-        why = tr("It uses the cluster's DNS at {address}, which its VPC cannot reach.", address=usual.ips[0])
+        fault = OtherVpcDns(usual.ips[0])
+        why = fault.text("title")
         failures = {
             pod: ConnectionSummary(
-                loss.outcome, OTHER_VPC_DNS, why, advice, request=loss.request, is_separate=is_separate
+                loss.outcome, fault, why, advice, request=loss.request, is_separate=is_separate
             )
             for pod, loss in check.failures.items()
         }
@@ -231,7 +247,8 @@ class _Targets:
             destination
         ):  # the remaining endpoints decide about an outage
             return self._trace(target, destination, protocol, port, pods)
-        meant = (each for each in results if target == "dns" or each[1].reason not in _NOT_MEANT_TO_ARRIVE)
+        not_meant = OtherVpc, NeedsOtherNic, NicSends
+        meant = (each for each in results if target == "dns" or not isinstance(each[1].fault, not_meant))
         return TargetCheck(target, dict(self._with_request(request, destination, meant)))
 
     def _with_request(

@@ -8,12 +8,13 @@ from msgspec.structs import replace
 from ko_tui.backend.access.recorded import RecordedCapture
 from ko_tui.backend.commands.follow.model import CapturePoint, Gap, LastSeen, PathCapture
 from ko_tui.backend.commands.follow.query import follow_result, point_counts
+from ko_tui.backend.commands.trace.probe_faults import CaptureNote, PacketsArrive, ProbeFailed, RecordedLoss
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdated
+from ko_tui.backend.paths.faults import place_of
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.texts.i18n import N_, join, tr
@@ -53,7 +54,7 @@ def captured(result: Connection, paths: Sequence[PathCapture], *, has_failed: bo
 
 def replayed_capture(record: RecordedCapture) -> Captured:
     """Return the captures of a snapshot. Its loss has no advice, since anyone may have written the file."""
-    loss = verdict_finding("recorded.loss", Effect.STOPS, record.loss, place=record.place)
+    loss = Finding.of(RecordedLoss(record.place, record.loss))
     return Captured(record, loss if record.loss else None)
 
 
@@ -66,18 +67,18 @@ def with_recorded_capture(result: Connection, record: RecordedCapture) -> Connec
 def with_captures(result: Connection, capture: Captured) -> Connection:
     """Return a trace with the counts of finished captures, and with their verdict where they show more."""
     record, loss = capture
-    notes = (warning_note("follow", note) for note in record.notes)
+    notes = (Finding.of(CaptureNote(note)) for note in record.notes)
     attempts = result.attempts
     if loss:
         attempts += (Hop.of(Part.CAPTURE, record.place, loss, basis=Basis.OBSERVED),)
     elif record.is_delivered and result.works is not False:  # older connections may outlast a fault
-        finding = verdict_finding("delivered", Effect.PASSES, tr("Packets and replies arrive."))
+        finding = Finding.of(PacketsArrive())
         attempts = (
             *(hop for hop in attempts if hop.passes),
             Hop.of(Part.CAPTURE, "", finding, basis=Basis.OBSERVED),
         )
     return replace(
-        result.noting(*notes, replacing={"follow"}),
+        result.noting(*notes, replacing=(CaptureNote,)),
         attempts=attempts,
         counts=record.points,
         packets=replace(result.packets, capture=record),
@@ -105,7 +106,7 @@ def observed_loss(paths: Sequence[PathCapture], *, has_failed: bool) -> Finding 
     )
     seen = tr(template, place=_describe(point)) if gap.total else ""
     has_left_node = point.kind == "tunnel" and point.is_entry == (gap.direction == "reply")
-    place = loss.facts.get("place", tr("between the nodes") if has_left_node else _describe(point))
+    place = place_of(loss) or (tr("between the nodes") if has_left_node else _describe(point))
     title = join(" ", filter(None, (seen, loss.title)))
     return replace(loss.having(LastSeen(place, point)), title=title, verdict=Effect.STOPS)
 
@@ -120,7 +121,7 @@ def _unexplained(path: PathCapture) -> Finding:
         gap = Gap(last, "request", sent, sent)
         is_outside = path.points[last].kind == "outside"
         title = tr("The host outside refuses them.") if is_outside else tr("They are refused there.")
-    return gap.caused_by(verdict_finding("probe.failed", Effect.STOPS, title))
+    return gap.caused_by(Finding.of(ProbeFailed(Effect.STOPS, title)))
 
 
 def _describe(point: CapturePoint) -> str:

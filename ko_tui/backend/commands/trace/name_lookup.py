@@ -7,13 +7,14 @@ from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.workloads import DNS_NOT_CHECKED
 from ko_tui.backend.model.advice import own_command
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import named_sender
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.crashed_checks import trace_check
 from ko_tui.backend.paths.connection.judge import worst_path
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.tracing import trace_whole_path
+from ko_tui.backend.paths.connection.unsent import DnsLookup
 from ko_tui.backend.paths.faults import PathUnread
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import TracePlan
@@ -24,7 +25,9 @@ from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.texts.i18n import N_, tr
 
-DNS_LOOKUP = "dns_lookup"
+
+class LookupUnread(PathUnread, frozen=True):
+    title = N_("The path of the DNS lookup was only partly read. The address is reachable.")
 
 
 def complete_with_lookup(
@@ -71,11 +74,8 @@ def add_name_lookup(
     if is_beyond_cluster or not any(hop.part is Part.SOCKET for hop in result.path.hops):
         frontend.note(tr(DNS_NOT_CHECKED))
         return result.depending_on(Hop(Part.DNS, client, basis=Basis.ASSUMED))
-    title = tr("The path of the DNS lookup was only partly read. The address is reachable.")
     text = lookup.diagnosis.headline if lookup else tr("not read up to the name server")
-    return result.depending_on(
-        Hop.unread(Part.DNS, client, verdict_finding(PathUnread.key, Effect.NOT_READ, title), text)
-    )
+    return result.depending_on(Hop.unread(Part.DNS, client, Finding.of(LookupUnread()), text))
 
 
 def _failed_lookup(client: str, lookup: Connection, *, is_reachable: bool) -> Hop:
@@ -87,12 +87,8 @@ def _failed_lookup(client: str, lookup: Connection, *, is_reachable: bool) -> Ho
     if is_reachable:
         title = tr("The address is reachable, but {text}", text=title)
     command = own_command("trace", client, lookup.plan.request.destination, "udp", "53")
-    finding = verdict_finding(
-        DNS_LOOKUP,
-        Effect.STOPS_SOME if is_partial else Effect.STOPS,
-        title,
-        tr("Trace the lookup: {command}", command=command),
-    )
+    advice = tr("Trace the lookup: {command}", command=command)
+    finding = Finding.of(DnsLookup(title, advice, Effect.STOPS_SOME if is_partial else Effect.STOPS))
     return Hop.of(Part.DNS, client, finding, f"{lookup.plan.dialled}: {lookup.diagnosis.headline}")
 
 

@@ -17,18 +17,29 @@ from ko_tui.backend.commands.trace.captures import (
     with_captures,
     with_recorded_capture,
 )
+from ko_tui.backend.commands.trace.probe_faults import (
+    ProbeDiffers,
+    ProbeFailed,
+    ProbeInconclusive,
+    ProbeLimit,
+    ProbeNotCounted,
+    ProbeNotRun,
+    ProbeWorked,
+)
 from ko_tui.backend.commands.trace.probe_sources import LiveProbe, ProbeSource
 from ko_tui.backend.model.facts.iptables import read_iptables
 from ko_tui.backend.model.finding import Finding, quiet
 from ko_tui.backend.model.findings import unread_finding
-from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.connection.data import Attempt
+from ko_tui.backend.paths.connection.faults import RuleFault, UnknownRule
 from ko_tui.backend.paths.connection.hosts import stack_of
 from ko_tui.backend.paths.connection.judge import deciding_hop, loses_all
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.recording import as_recorded, unless_outdated
-from ko_tui.backend.paths.hops import Hop
+from ko_tui.backend.paths.faults import place_of
+from ko_tui.backend.paths.hops import Hop, is_after_syn
 from ko_tui.backend.paths.trace.recorded import packets_not_recorded, recorded_packets
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.effects import Basis, Effect, Part
@@ -39,7 +50,6 @@ from ko_tui.util.regex import regex
 ATTEMPTS_PER_ENDPOINT = 6  # an endpoint is then missed in less than 1 of 400 probes
 _PROXY_ACCEPTED = N_("A proxy, such as a sidecar, accepted the probe. Its own connection was not tested.")
 _RAN_AS_ROOT = N_("The probe ran as root, but rules in the source depend on the user.")
-_NOT_CAPTURED = N_("The packets could not be captured: {why}")
 _ON_OWNER = regex(r"-m (owner|cgroup)|\b(skuid|skgid|cgroupv2|uidrange)\b")
 OnFailure = Callable[[Connection], None]
 """Gets the result of a failed attempt, before that is repeated under captures."""
@@ -69,7 +79,7 @@ def _with_probe(cluster: Cluster, result: Connection, cancel: Cancel, on_failure
         if source and source.has_seen_failure:
             return result.depending_on(Hop.unread(Part.PROBE, "", unread_finding(error)))
         title = tr("The probe did not run. {why}", why=error.what)
-        return result.noting(warning_note("probe.not_run", join(" ", filter(None, (title, error.advice)))))
+        return result.noting(Finding.of(ProbeNotRun(join(" ", filter(None, (title, error.advice))))))
 
 
 def with_counted_probe(cluster: Cluster, result: Connection, cancel: Cancel) -> Connection:
@@ -83,7 +93,7 @@ def with_counted_probe(cluster: Cluster, result: Connection, cancel: Cancel) -> 
         capture = captured(result, source.follow(result, count))
     except KoError as failure:
         why = UnreadError.of(failure, N_("probe")).what
-        return probed.noting(warning_note("probe.not_counted", tr(_NOT_CAPTURED, why=why)))
+        return probed.noting(Finding.of(ProbeNotCounted(why)))
     return with_captures(probed, capture)
 
 
@@ -139,7 +149,7 @@ class _Probe:
         read = self._result
         hop = Hop(Part.PROBE, "", self._summary(), basis=Basis.ASSUMED)
         if finding:
-            place = seen.place if (seen := finding.detail(LastSeen)) else finding.facts.get("place", "")
+            place = seen.place if (seen := finding.detail(LastSeen)) else place_of(finding)
             hop = Hop.of(Part.PROBE, place, finding, hop.text, Basis.OBSERVED)
         if finding and finding is (assumed := read.diagnosis.hop).finding:
             hop = replace(hop, causes=assumed.causes, next_steps=assumed.next_steps)
@@ -150,9 +160,10 @@ class _Probe:
         )
         result = replace(read, attempts=(hop,), attempt=attempt)
         if deciding_hop(result) is hop and not read.works:
-            note = info_note if read.works is None else warning_note
-            result = result.noting(note("probe.differs", tr("Without the probe: {text}", text=read.headline)))
-        return result.noting(*(warning_note("probe.limit", limit) for limit in self._limits))
+            severity = Severity.INFO if read.works is None else Severity.WARNING
+            fault = ProbeDiffers(severity, tr("Without the probe: {text}", text=read.headline))
+            result = result.noting(Finding.of(fault))
+        return result.noting(*(Finding.of(ProbeLimit(limit)) for limit in self._limits))
 
     def _first_count(self) -> int:
         """Return 1, unless connections can take several paths."""
@@ -192,21 +203,21 @@ class _Probe:
 
     def _inconclusive(self, why: str) -> Finding:
         self._limits.append(why)
-        return verdict_finding("probe.inconclusive", Effect.MAY_STOP, why, tr("Test it from inside the pod."))
+        return Finding.of(ProbeInconclusive(why))
 
     def _after_success(self) -> Finding | None:
         result = self._result
         if result.diagnosis.reaches_other_host:
             self._limits.append(tr("Another host with this address replied to the probe."))
             return None
-        if result.diagnosis.of_packet.facts.get("is_after_syn"):
+        if is_after_syn(result.diagnosis.of_packet):
             self._limits.append(tr("The probe does not detect a reset after the handshake."))
             return None
         failing = {address for address, path in result.endpoints.items() if path.end.is_loss}
         misses_loss = failing.intersection(self._missed_endpoints()) and len(failing) < len(result.paths)
         if misses_loss or _misses_some_servers(result):
             return None
-        return verdict_finding("delivered", Effect.PASSES, tr("{text}.", text=self._summary()))
+        return Finding.of(ProbeWorked(tr("{text}.", text=self._summary())))
 
     def _has_met_proxy(self) -> bool:
         result = self._result
@@ -230,7 +241,8 @@ class _Probe:
         stack = stack_of(result.leg.model, result.plan.client, result.plan.packet.family)
         if stack is None:
             return False
-        rule = str(result.diagnosis.of_packet.facts.get("rule", ""))
+        fault = result.diagnosis.of_packet.fault
+        rule = fault.rule if isinstance(fault, RuleFault | UnknownRule) else ""
         return any(
             map(_ON_OWNER.search, (rule, stack.routing_rules(), read_iptables(stack.run, stack.family)))
         )
@@ -273,7 +285,7 @@ class _Probe:
                 )
             return None
         verdict = Effect.STOPS if is_total else Effect.STOPS_SOME
-        loss = loss or verdict_finding("probe.failed", verdict, tr("The cause was not found."))
+        loss = loss or Finding.of(ProbeFailed(verdict, tr("The cause was not found.")))
         return replace(
             loss, title=join(" ", (tr("{text}.", text=self._summary()), loss.title)), verdict=verdict
         )
@@ -297,10 +309,10 @@ class _Probe:
         """Repeat the attempt under captures. Return None if they fail or are cancelled."""
         title = tr("{why}; repeating the attempt under packet captures", why=self._summary())
         verdict = Effect.MAY_STOP if self._source.is_silent else Effect.STOPS
-        hop = Hop.of(Part.PROBE, "", verdict_finding("probe.failed", verdict, title), basis=Basis.OBSERVED)
+        hop = Hop.of(Part.PROBE, "", Finding.of(ProbeFailed(verdict, title)), basis=Basis.OBSERVED)
         self._on_failure(replace(result, attempts=(hop,)))
         try:
             return self._source.capture(result, _repeat_count(len(self._source.responses)))
         except KoError as failure:
-            self._limits.append(tr(_NOT_CAPTURED, why=failure.what))
+            self._limits.append(tr(ProbeNotCounted.title, why=failure.what))
             return None

@@ -12,13 +12,12 @@ from ko_tui.backend.commands.follow.model import PathCapture
 from ko_tui.backend.commands.follow.packets import follow
 from ko_tui.backend.commands.trace.attempts import TIMED_OUT, Prober
 from ko_tui.backend.commands.trace.captures import Captured, captured, replayed_capture
-from ko_tui.backend.commands.trace.name_lookup import DNS_LOOKUP
 from ko_tui.backend.commands.trace.resolver import look_up
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.connection.unsent import DnsLookup
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import Protocol, split_port
@@ -54,7 +53,7 @@ class ProbeSource:
     def look_up(self) -> Finding | None:
         """Return the verdict on the DNS lookup of the host name."""
         lookup = self.record.lookup
-        return verdict_finding(DNS_LOOKUP, _VERDICTS[lookup.works], lookup.text) if lookup else None
+        return Finding.of(DnsLookup(lookup.text, "", _VERDICTS[lookup.works])) if lookup else None
 
     def send(self, count: int) -> None:
         """Make the first attempts."""

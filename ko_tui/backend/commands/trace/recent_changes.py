@@ -11,24 +11,34 @@ from ko_tui.backend.commands.trace.path_objects import deciding_objects, is_filt
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import RECENT_SECONDS, recent_edit
 from ko_tui.backend.model.facts.clock import cluster_now
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.problem import ObjectKey
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.backend.paths.diagnosis.model import CHANGE_NOTE
-from ko_tui.texts.i18n import english, join, tr
+from ko_tui.texts.i18n import N_, english, join, tr
 lazy from ko_tui.backend.model.database_log.changes import changes_of
 lazy from ko_tui.ovn.explain.changes.northbound import ObjectChange
 lazy from ko_tui.ovn.object_ref import ObjectRef
 
 MAX_CHANGES = 2
-CHANGES_UNREAD = "path.changes_unread"
+
+
+class RecentChange(Note, frozen=True):
+    """An object that decides about the connection has changed in the last hour."""
+
+    key = "path.changed"
+    title: str
+
+
+class ChangesUnread(Fault, frozen=True):
+    key = "path.changes_unread"
+    severity = Severity.UNKNOWN
+    title = N_("Recent changes in OVN were not read. To read them: ko-tui changes")
 
 
 def with_changes(cluster: Cluster, result: Connection) -> Connection:
@@ -40,7 +50,7 @@ def with_changes(cluster: Cluster, result: Connection) -> Connection:
         if keys
         else []
     )
-    return result.noting(*notes, replacing=(CHANGE_NOTE, CHANGES_UNREAD))
+    return result.noting(*notes, replacing=(RecentChange, ChangesUnread))
 
 
 def start_changes(cluster: Cluster, logical: Connection) -> None:
@@ -87,10 +97,9 @@ def change_notes(
     ]
     if more := len(recent[MAX_CHANGES:]):
         texts[-1] = tr("{first} (and {count} more)", first=texts[-1], count=more)
-    notes = [info_note(CHANGE_NOTE, text) for text in texts]
+    notes = [Finding.of(RecentChange(text)) for text in texts]
     if logged is None and model.cluster.live:
-        title = tr("Recent changes in OVN were not read. To read them: ko-tui changes")
-        notes.append(untyped_finding(Severity.UNKNOWN, CHANGES_UNREAD, title))
+        notes.append(Finding.of(ChangesUnread()))
     return notes
 
 

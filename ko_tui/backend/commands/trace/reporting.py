@@ -13,14 +13,13 @@ from ko_tui.backend.commands.trace.reports import (
     TraceOrigin,
     TraceReport,
 )
-from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.explanation import why_not
 from ko_tui.backend.paths.connection.judge import path_outcome
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.rows import WholePath
 from ko_tui.backend.paths.hops import Hop
-from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace
+from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, OpenFlowFault
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, without_idle_tiers
 from ko_tui.ovn.explain.to_json import stage_json, to_json
 from ko_tui.texts.i18n import tr
@@ -76,8 +75,9 @@ def _renumbered(datapath: DatapathTrace, stages: Sequence[ExplainedStage]) -> Da
         for each in datapath.passes
     ]
     findings = [
-        untyped_replace(each, facts={**each.facts, "stage": listed(each.facts["stage"])})
+        replace(each, fault=replace(each.fault, stage=listed(each.fault.stage)))
         for each in datapath.findings
+        if isinstance(each.fault, OpenFlowFault)
     ]
     return replace(datapath, passes=passes, findings=findings)
 
@@ -116,6 +116,6 @@ def _hop(hop: Hop) -> HopRecord:
             if hop.finding
             else hop.unsaved and tr("not in the snapshot: {name}", name=hop.unsaved)
         ),
-        UNSET if hop.passes else hop.statement.key,
+        UNSET if hop.passes else hop.statement.key,  # type: ignore[for-output]
     )
     return replace(record, text=hop.stage.stage.name, flow=hop.stage.stage.uuid) if hop.stage else record

@@ -15,7 +15,6 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.access.kinds.pods import Pod, PodSpec
 from ko_tui.backend.access.source import PODS, Cancel, PodRef, UnknownNameError
 from ko_tui.backend.commands.trace.attempts import Prober, Response, describe_error
-from ko_tui.backend.commands.trace.name_lookup import DNS_LOOKUP
 from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.facts.nodes import TIMEOUT
 from ko_tui.backend.model.finding import Finding
@@ -26,10 +25,10 @@ from ko_tui.backend.model.names.lookup import (
     find_source,
     named_sender,
 )
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.shared_facts import probe_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import backend_addresses
+from ko_tui.backend.paths.connection.unsent import DnsLookup
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.recorded import recorded_connections
 from ko_tui.backend.paths.trace.request import TraceRequest
@@ -138,7 +137,7 @@ def look_up(cluster: Cluster, plan: TracePlan, cancel: Cancel) -> Finding:
     ):
         return finding
     title = tr("{lookup} The trace is for {address}.", lookup=finding.title, address=plan.dialled)
-    return verdict_finding(DNS_LOOKUP, Effect.MAY_STOP, title, finding.next_step)
+    return Finding.of(DnsLookup(title, finding.next_step, Effect.MAY_STOP))
 
 
 @probe_fact
@@ -153,20 +152,18 @@ def _resolve(
         if hostname in alias.hostnames and is_address(alias.ip) and (":" in alias.ip) == (family == 6)
     ]:
         title = tr("hostAliases maps {name} to {address}.", name=hostname, address=", ".join(aliases))
-        return _Answer(verdict_finding(DNS_LOOKUP, Effect.PASSES, title), aliases)
+        return _Answer(Finding.of(DnsLookup(title, "", Effect.PASSES)), aliases)
     resolver = _resolver_of(cluster, client, spec)
     if not resolver.servers:
         raise ClusterError(tr("The name server of {pod} is unknown.", pod=client.display_key))
     if "use-vc" in resolver.options:
         title = tr("{pod} uses DNS over TCP, which the probe does not test.", pod=client.display_key)
-        return _Answer(verdict_finding(DNS_LOOKUP, Effect.MAY_STOP, title))
+        return _Answer(Finding.of(DnsLookup(title, "", Effect.MAY_STOP)))
     server, verdict, result, addresses = _search(Prober(cluster, sender, cancel), resolver, hostname, family)
     title = tr("DNS lookup of {name} at {server}: {result}.", name=hostname, server=server, result=result)
     command = own_command("trace", client.display_key, server, "udp", "53")
-    return _Answer(
-        verdict_finding(DNS_LOOKUP, verdict, title, tr("Trace the lookup: {command}", command=command)),
-        addresses,
-    )
+    advice = tr("Trace the lookup: {command}", command=command)
+    return _Answer(Finding.of(DnsLookup(title, advice, verdict)), addresses)
 
 
 def name_servers(cluster: Cluster, pod: Endpoint) -> Sequence[str]:

@@ -23,17 +23,16 @@ from ko_tui.backend.model.findings import add_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_source
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.problem import Cost, ObjectKey, Problem
 from ko_tui.backend.model.severity import RANK, Severity
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.dependency_checks import RelatedProblems, first_findings, related_problems
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.settings import path_settings, physical_network
-from ko_tui.backend.paths.diagnosis.model import CAUSE_OF
+from ko_tui.backend.paths.diagnosis.model import CauseOf
+from ko_tui.backend.paths.faults import PathSetting
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.texts.i18n import N_, tr
 
@@ -73,7 +72,7 @@ def sender_notes(cluster: Cluster, request: TraceRequest, stated: Finding) -> li
     network = physical_network(model, source.switch, [source.node])
     return [
         *_problem_notes(model, related_problems(model, keys, Cost.EXTRA_READS), on_path, [stated], [stated]),
-        *([info_note("path.setting", network)] if network else []),
+        *([Finding.of(PathSetting(network))] if network else []),
         *change_notes(model, [key for key in on_path if key[0] != "Node" or key in named], named),
     ]
 
@@ -90,17 +89,17 @@ def _problem_notes(
     A note needs a link to the connection: it causes one of the ``reasons`` for the verdict, it or an effect of it
     is a problem of an object ``on_path``, or it is a problem of the control plane.
     """
-    known = {finding.key for finding in stated}
-    deciding = {finding.key for finding in reasons}
+    known = {finding.fault.category for finding in stated}
+    deciding = {finding.fault.category for finding in reasons}
     notes = []
     for roots in _groups(related.roots):
         effects = [problem for problem in related.problems if related.result.causes.get(problem) in roots]
-        caused = list(dict.fromkeys(problem.key for problem in effects if problem.key in deciding))
-        if roots[0].key not in known and (label := _label(model, roots, effects, on_path, bool(caused))):
+        caused = list(dict.fromkeys(problem.category for problem in effects if problem.category in deciding))
+        if roots[0].category not in known and (label := _label(model, roots, effects, on_path, bool(caused))):
             (finding,) = first_findings(model, roots)
-            facts = {**finding.facts, CAUSE_OF: caused} if caused else finding.facts
-            notes.append(untyped_replace(finding, title=tr(label, text=finding.title), facts=facts))
-    notes.sort(key=lambda note: (CAUSE_OF not in note.facts, RANK[note.severity]))
+            note = replace(finding, title=tr(label, text=finding.title))
+            notes.append(note.having(CauseOf(caused)) if caused else note)
+    notes.sort(key=lambda note: (not note.detail(CauseOf), RANK[note.severity]))
     return [
         *(replace(note, severity=Severity.WARNING) for note in notes),
         *_failed_reads(related.result, stated),

@@ -1,23 +1,32 @@
 """Note the fields of the objects on a path that differ or have no effect."""
 
-from msgspec.structs import replace
-
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.services import Service
 from ko_tui.backend.model.budget import Budget
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.packet_findings import info_note, warning_note
+from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.gateways.pods import gateway_of
 from ko_tui.backend.network.settings.effects import inherited_settings, object_settings, unmet_settings
 from ko_tui.backend.network.settings.fields import FieldEffect, Setting
 from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.ovn.object_ref import ObjectRef
 
-UNMET_SETTING = "setting"
+
+class UnmetSetting(Fault, frozen=True):
+    """A field of an object on the path differs from OVN, or has no effect."""
+
+    key = "setting"
+    severity: Severity
+    title: str
+    owner: ObjectRef | None
+    field: str
+    effect: str
 
 
 def with_unmet_settings(cluster: Cluster, result: Connection, *, ovn_only: bool) -> Connection:
@@ -48,6 +57,7 @@ def _settings_of(model: Model, end: Endpoint) -> list[Setting]:
 
 
 def _note(setting: Setting) -> Finding:
-    note = warning_note if setting.effect is FieldEffect.DIFFERS else info_note
-    finding = note(UNMET_SETTING, setting.sentence, field=setting.field, effect=setting.effect.value)
-    return replace(finding, cause=setting.owner)
+    severity = Severity.WARNING if setting.effect is FieldEffect.DIFFERS else Severity.INFO
+    return Finding.of(
+        UnmetSetting(severity, setting.sentence, setting.owner, setting.field, setting.effect.value)
+    )

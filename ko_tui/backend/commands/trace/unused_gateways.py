@@ -20,16 +20,31 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_if_available
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.daemon_errors import controller_error
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.backend.paths.faults import TextOnly
 from ko_tui.backend.paths.hops import NextStep
 from ko_tui.ovn.addresses import in_networks, split_addresses
-from ko_tui.texts.i18n import join, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import N_, join, tr
 
-UNUSED_GATEWAY = "gateway.unused"
 MAX_NOTES = 2
+
+
+class UnusedGateway(TextOnly, frozen=True):
+    key = "gateway.unused"
+    advice = N_("See its fields, events and log lines: ko-tui why {kind}/{path}")
+    kind: str
+    path: str
+    pod: str
+    why: str
+    severity: Severity
+    owner: ObjectRef | None
+
+    @property
+    def title(self) -> str:
+        return join(" ", (self.fill(N_("{kind} {path} selects {pod}, but was not used.")), self.why))
 
 
 def with_unused_gateways(model: Model, result: Connection) -> Connection:
@@ -118,18 +133,12 @@ def _gateway_rules(model: Model, trace: TracedPacket) -> Iterator[TypedObject]:
 
 
 def _note(model: Model, trace: TracedPacket, item: TypedObject) -> Finding:
-    values = {"kind": item.kind, "path": item.key}
     if not item.is_ready:
         why = join(" ", filter(None, (tr("It is not ready."), controller_error(model, item))))
     elif trace.last_hop:
         why = tr("The router sends the packet to {hop}.", hop=trace.last_hop)
     else:
         why = tr("No route or policy leads the packet there.")
-    title = tr("{kind} {path} selects {pod}, but was not used.", pod=trace.source.display_key, **values)
-    return untyped_finding(
-        Severity.INFO if item.is_ready else Severity.WARNING,
-        UNUSED_GATEWAY,
-        join(" ", (title, why)),
-        next_step=tr("See its fields, events and log lines: ko-tui why {kind}/{path}", **values),
-        cause=ObjectSubject.of(item).owner,
-    )
+    severity = Severity.INFO if item.is_ready else Severity.WARNING
+    owner = ObjectSubject.of(item).owner
+    return Finding.of(UnusedGateway(item.kind, item.key, trace.source.display_key, why, severity, owner))

@@ -26,11 +26,13 @@ from ko_tui.backend.model.finding import Finding, quiet
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
+from ko_tui.backend.paths.connection.faults import NoRoute
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
-from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
-from ko_tui.backend.paths.faults import PathUnread, PhysicalRoute
+from ko_tui.backend.paths.diagnosis.exit_rules import NoRouterSnat, UnusedNat
+from ko_tui.backend.paths.diagnosis.route_rules import NoRouteInVpc, NoRouter
+from ko_tui.backend.paths.faults import BetweenNodes, PathUnread, PhysicalRoute
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Part
@@ -40,8 +42,8 @@ lazy from ko_tui.backend.commands.trace.probe import with_probe
 
 NO_WAY_OUT = "connection.outside"
 PATH_NOT_CHECKED = "pod.unverified"
-_WITHOUT_ROUTE = ("no_route", "no_router", "kernel.no_route")
-_WITHOUT_SNAT = ("own_address", "unused_nat")  # the reply needs a route outside of the cluster
+_WITHOUT_ROUTE = (NoRouteInVpc, NoRouter, NoRoute)
+_WITHOUT_SNAT = (NoRouterSnat, UnusedNat)  # the reply needs a route outside of the cluster
 
 
 class _Followed(NamedTuple):
@@ -59,7 +61,7 @@ class _Followed(NamedTuple):
     @property
     def is_unrouted(self) -> bool:
         """Whether a router or a node has no route, as is usual for a network without Internet access."""
-        return self.summary.reason in _WITHOUT_ROUTE and self.summary.place != self.needed.nic.display_key
+        return self.summary.is_like(*_WITHOUT_ROUTE) and self.summary.place != self.needed.nic.display_key
 
 
 def connection_steps(
@@ -90,7 +92,7 @@ def connection_steps(
     notes = (
         note for result in results if isinstance(result, Connection) for note in result.diagnosis.findings
     )
-    steps += (note for note in notes if note.key == BETWEEN_NODES)
+    steps += (note for note in notes if isinstance(note.fault, BetweenNodes))
     steps += _unready_gateways(cluster, results)
     can_probe = cluster.live and not probe and any(each.may_probe for each in needed)
     return _without_consequences(list(map(_with_probe_advice, steps)) if can_probe else steps)
@@ -172,7 +174,7 @@ def _loss_step(target: Target, failure: ConnectionSummary) -> Finding:
     return untyped_replace(
         state,
         next_step=advice_for_loss(failure),
-        facts={**state.facts, "reason": failure.reason, "why": english(failure.why)},
+        facts={**state.facts, "reason": failure.key, "why": english(failure.why)},
         cause=failure.cause,
     )
 
@@ -206,7 +208,7 @@ def _outside_steps(followed: Sequence[_Followed]) -> Iterator[Finding]:
             facts={
                 "pod": each.needed.nic.key,
                 "destination": each.address,
-                "reason": summary.reason,
+                "reason": summary.key,
                 "why": english(summary.why),
             },
             cause=summary.cause,
@@ -218,13 +220,11 @@ def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Ite
     alike: dict[tuple[Outcome, str], list[str]] = {}
     for each in followed:
         summary = each.summary
-        if summary.works and summary.reason not in _WITHOUT_SNAT:
+        if summary.works and not summary.is_like(*_WITHOUT_SNAT):
             alike.setdefault((summary.outcome, each.limit), []).append(each.address)
         else:
             is_inside = not (
-                target == "outside"
-                or each.needed.is_physical
-                or summary.reason in (PhysicalRoute.key, PathUnread.key)
+                target == "outside" or each.needed.is_physical or summary.is_like(PhysicalRoute, PathUnread)
             )
             yield _unverified(target, summary.why, is_unread=summary.is_unread or is_inside)
     for (outcome, limit), addresses in alike.items():

@@ -28,7 +28,8 @@ from ko_tui.backend.paths.connection.failures import find_failure, in_state, rec
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
-from ko_tui.backend.paths.connection.traffic import CHECK_SERVER, NO_CAUSE, in_other_family, with_traffic
+from ko_tui.backend.paths.connection.traffic import CHECK_SERVER, in_other_family, with_traffic
+from ko_tui.backend.paths.connection.traffic_faults import FailingTraffic, NoCause
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import split_port
@@ -136,7 +137,7 @@ def _traced_step(result: Connection, request: TraceRequest, own: Traffic) -> Ite
     name = result.plan.dialled if end.kind == "address" else f"{end.display_key} ({result.plan.dialled})"
     has_cause = True
     if result.diagnosis.hop is result.traffic:
-        has_cause = any(cause.key != NO_CAUSE for cause in result.traffic.causes)
+        has_cause = any(not isinstance(cause.fault, NoCause) for cause in result.traffic.causes)
         summary = replace(summary, why=join(" ", (cause.title for cause in result.traffic.causes)))
     step = _step(name, result.traffic.text, summary, has_cause=has_cause)
     if others := recent_successes(in_other_family(result, own)):  # as with Happy Eyeballs (RFC 8305)
@@ -146,16 +147,17 @@ def _traced_step(result: Connection, request: TraceRequest, own: Traffic) -> Ite
 
 
 def _step(name: str, seen: str, summary: ConnectionSummary, *, has_cause: bool = True) -> Finding:
+    is_unaccepted = isinstance(summary.fault, FailingTraffic) and summary.fault.state is State.UNACCEPTED
     is_certain = summary.outcome is not Outcome.BLOCKED and not summary.is_partial
     return untyped_finding(
         Severity.CRITICAL if is_certain else Severity.WARNING,
         FAILING_DESTINATION,
         tr("{pod} is failing to reach {name}: {text}", pod=summary.request.source, name=name, text=seen),
         summary.why,
-        next_step=summary.fix if summary.reason == "traffic.unaccepted" else advice_for_loss(summary),
+        next_step=summary.fix if is_unaccepted else advice_for_loss(summary),
         facts={
             **summary.packet,
-            "reason": summary.reason,
+            "reason": summary.key,
             "why": english(summary.why),
             "has_cause": has_cause,
         },

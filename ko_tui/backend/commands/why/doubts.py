@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator
 from ipaddress import ip_address
 
+from ko_tui.backend.commands.trace.probe_faults import ProbeNotRun
 from ko_tui.backend.commands.why.needs import NeededConnection
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
@@ -13,7 +14,7 @@ from ko_tui.texts.i18n import join, tr
 def is_only_allowed(steps: Iterable[Finding]) -> bool:
     """Return whether a connection to the gateway or to DNS passes, but no real packet was seen."""
     return any(
-        step.facts.get("target") in ("gateway", "dns") and step.facts.get("outcome") == Outcome.ALLOWED
+        step.facts.get("target", "") in ("gateway", "dns") and step.facts.get("outcome") == Outcome.ALLOWED
         for step in steps
     )
 
@@ -28,7 +29,7 @@ def coverage_notes(needed: NeededConnection, result: Connection, *, probe: bool)
         yield tr("one server was read")
     if probe and needed.nic.vm:
         yield tr("not probed: a probe cannot start in a guest")
-    elif failure := next((each for each in result.diagnosis.findings if each.key == "probe.not_run"), None):
+    elif failure := result.diagnosis.find(ProbeNotRun):
         yield failure.title
     elif probe:
         yield tr("probed") if needed.may_probe else tr("not probed: no external address is known")

@@ -60,7 +60,7 @@ def _with_connection(finding: Finding, best: ConnectionSummary) -> Finding:
 def _best_source(result: SourcesResult) -> ConnectionSummary | None:
     """Return the connection that misses the fewest endpoints. One that works with a doubt has passed no balancer."""
     rows = (
-        row for row in result.sources if not row.is_exempt and not (row.summary.works and row.summary.reason)
+        row for row in result.sources if not row.is_exempt and not (row.summary.works and row.summary.fault)
     )
     best = max(rows, key=lambda row: (row.summary.outcome.rank, -len(row.summary.missed)), default=None)
     if best is None:

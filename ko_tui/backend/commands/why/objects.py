@@ -269,7 +269,7 @@ def _service_findings(
         if error.withholds_verdict:
             add_unread(findings, error)
     with noting_unread(findings):
-        if any(row.summary.reason == NoEndpoints.key for row in result.sources):
+        if any(isinstance(row.summary.fault, NoEndpoints) for row in result.sources):
             empty = finding_of(why_empty(model, service), model.namespace)
             findings.insert(
                 0, replace(empty, severity=min(empty.severity, Severity.WARNING, key=RANK.__getitem__))

@@ -15,7 +15,8 @@ from ko_tui.backend.model.names.lookup import service_ports
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.untyped import untyped_finding
-from ko_tui.backend.paths.connection.summary import NOT_TRACED, ConnectionSummary
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
+from ko_tui.backend.paths.connection.unsent import NotTraced
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.texts.i18n import join, tr
 
@@ -33,8 +34,9 @@ def with_other_ports(
         return result
     first, *others = requests
     summaries = follow_briefly(cluster, [requests[port] for port in others[:MAX_PORTS]], cancel)
+    why = tr("Too many ports.")
     summaries += (
-        ConnectionSummary(Outcome.NOT_CHECKED, NOT_TRACED, tr("Too many ports."), request=requests[port])
+        ConnectionSummary(Outcome.NOT_CHECKED, NotTraced(why), why, request=requests[port])
         for port in others[MAX_PORTS:]
     )
     rows = list(map(PortRow, others, summaries, strict=True))
@@ -62,7 +64,7 @@ def _findings(faults: Sequence[PortRow]) -> Iterator[Finding]:
         summary = row.summary
         yield untyped_finding(
             Severity.WARNING if summary.is_lost else Severity.UNKNOWN,
-            summary.reason,
+            summary.key,
             join(": ", (row.port, summary.why)),
             next_step=summary.advice,
             object=summary.request.source,

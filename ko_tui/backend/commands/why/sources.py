@@ -53,7 +53,7 @@ class SourceRow(Struct, frozen=True):
         "source.key": "source",
         "source.node": "node",
         "summary.outcome": "outcome",
-        "summary.reason": "reason",
+        "summary.key": "reason",
         "summary.why": "why",
         "summary.works": "reached",
         "summary.missed": "missed",
@@ -74,7 +74,7 @@ class PortRow(Struct, frozen=True):
     summary: ConnectionSummary
 
     not_in_json = ("summary",)
-    also_in_json = {"summary.outcome": "outcome", "summary.reason": "reason", "summary.why": "why"}
+    also_in_json = {"summary.outcome": "outcome", "summary.key": "reason", "summary.why": "why"}
 
 
 class SourcesResult(Result, frozen=True):
@@ -151,7 +151,7 @@ def _with_samples(
     In a snapshot, a recorded connection is preferred.
     """
     recorded = _recorded_clients(cluster, request, destination)
-    allowed = [row for row in rows if row.summary.works and not row.summary.reason]
+    allowed = [row for row in rows if row.summary.works and not row.summary.fault]
     pods = [row.source for row in reversed(allowed) if has_own_netns(row.source) and has_stacks(cluster)]
     by_node = {pod.node: pod for pod in [pod for pod in pods if pod.key in recorded] or pods}
     followed: dict[str, ConnectionSummary] = {}
@@ -203,13 +203,15 @@ def _answers(sources: Sequence[SourceRow], *, faults_only: bool) -> list[bool | 
 
 def _findings(rows: Sequence[SourceRow]) -> Iterator[Finding]:
     """Yield each distinct reason once, with its first source as the object, and the number of its sources."""
-    counts = Counter((row.summary.reason, row.summary.why) for row in rows)
+    counts = Counter((row.summary.category, row.summary.why) for row in rows)
     for row in rows:
         summary = row.summary
-        if (summary.problem or not summary.works) and (count := counts.pop((summary.reason, summary.why), 0)):
+        if (summary.problem or not summary.works) and (
+            count := counts.pop((summary.category, summary.why), 0)
+        ):
             yield untyped_finding(
                 _severity(summary),
-                summary.reason,
+                summary.key,
                 summary.why,
                 next_step=summary.fix,
                 object=row.source.key,

@@ -74,13 +74,9 @@ class NotTraceableError(ClusterError):
 
     title = N_("Cannot trace")
 
-    reason = "no_port"
-
 
 class NotResolvedError(NotTraceableError):
     """DNS gives the client no address for a name, so it sends no packet."""
-
-    reason = "dns_lookup"
 
 
 class ServedPort(NamedTuple):

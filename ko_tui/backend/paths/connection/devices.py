@@ -47,9 +47,9 @@ def pass_device(stack: Stack, place: str, device: str, direction: Direction, pac
     """Raise PathEnds unless a device is known to pass a packet in a direction. Raises UnreadError."""
     link = next((link for link in stack.links() if link.name == device), None)
     if link and not (link.is_up and link.has_carrier):
-        raise faults.DEVICE_DOWN.at(place, device=device)
+        raise faults.DeviceDown(place, device).end()
     if link and link.has_xdp and direction == "ingress":
-        raise faults.DEVICE_UNKNOWN.at(place, device=device, rule="XDP")
+        raise faults.UnknownDevice(place, device, "XDP").end()
     for qdisc in stack.qdiscs():
         if f" dev {device} " not in qdisc:
             continue
@@ -63,18 +63,18 @@ def pass_device(stack: Stack, place: str, device: str, direction: Direction, pac
 def _pass_queue(stack: Stack, place: str, device: str, qdisc: str) -> None:
     kind = qdisc.split()[1]
     if _DROPS_ALL.search(qdisc):
-        raise faults.QUEUE_DROPS.at(place, device=device, rule=qdisc)
+        raise faults.QueueDrops(place, device, qdisc).end()
     if _DROPS_SOME.search(qdisc):
-        raise faults.QUEUE_DROPS_SOME.at(place, device=device, rule=qdisc)
+        raise faults.QueueDropsSome(place, device, qdisc).end()
     if kind not in _QUEUES or _MAY_STALL.search(qdisc):
-        raise faults.DEVICE_UNKNOWN.at(place, device=device, rule=qdisc)
+        raise faults.UnknownDevice(place, device, qdisc).end()
     if kind in _CLASSFUL and " root " in qdisc:
         _pass_filters(stack, place, device, "")
 
 
 def _pass_filters(stack: Stack, place: str, device: str, direction: str) -> None:
     if unknown := _UNKNOWN_FILTER.search(stack.tc_filters(device, direction)):
-        raise faults.TC_FILTER.at(place, device=device, direction=direction, rule=unknown[0].strip())
+        raise faults.TcFilter(place, device, direction, unknown[0].strip()).end()
 
 
 def _pass_chains(stack: Stack, place: str, device: str, direction: Direction, packet: KernelPacket) -> None:
@@ -85,7 +85,7 @@ def _pass_chains(stack: Stack, place: str, device: str, direction: Direction, pa
     for chain, sent in _chains_below_ip(stack, device, direction, frame):
         for way in Traversal(Context(stack)).run(chain, [Way(sent)]):
             if way.target or way.packet != sent:
-                raise faults.FIREWALL_UNKNOWN.at(place, rule=way.rule.text if way.rule else chain.name)
+                raise faults.UnknownRule(place, way.rule.text if way.rule else chain.name).end()
 
 
 def _chains_below_ip(

@@ -8,25 +8,40 @@ from collections.abc import Collection, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.model.fault import Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.groups import node_groups
-from ko_tui.backend.model.packet_findings import info_note, warning_note
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import backend_pods, ready_endpoints
 from ko_tui.backend.paths.connection.explanation import endpoint_names
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.backend.paths.diagnosis.model import SOURCE_HASH
+from ko_tui.backend.paths.diagnosis.flow_notes import SourceHash
 from ko_tui.backend.paths.diagnosis.service_rules import served_port
+from ko_tui.backend.paths.faults import TextOnly
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.explain.trace.locality import uses_local_backends
 from ko_tui.ovn.output.listings import OpenFlowGroup
 from ko_tui.ovn.packet import host_of
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 from ko_tui.util.regex import regex
 
 _SOURCE_FIELDS = {4: "ip_src", 6: "ipv6_src"}
 _ADDRESS_FIELDS = {"ip_src", "ipv6_src", "ip_dst", "ipv6_dst"}  # the same in all connections to a Service
 _HASH_FIELDS = regex(r'\bct_lb\w*\(.*hash_fields="([^"]*)"')
+
+
+class LocalEndpoints(Note, frozen=True):
+    key = "local_endpoints"
+    title = N_("The load balancer prefers the local endpoints, on the client's node.")
+
+
+class OmittedEndpoints(TextOnly, frozen=True):
+    key = "omitted_endpoints"
+    title = N_("OVN sends no connections to {count} of {total} ready endpoints of {end}: {endpoints}.")
+    count: int
+    total: int
+    end: str
+    endpoints: str
 
 
 def selection_notes(cluster: Cluster, result: Connection, cancel: Cancel | None) -> Iterator[Finding]:
@@ -42,12 +57,7 @@ def selection_notes(cluster: Cluster, result: Connection, cancel: Cancel | None)
         else ()
     )
     if _SOURCE_FIELDS[leg.plan.packet.family] in fields and _ADDRESS_FIELDS.issuperset(fields):
-        text = tr(
-            "The endpoint is selected by a hash of the source address only, so all connections from {source} go to "
-            "the same one. It may not be the one shown.",
-            source=leg.plan.packet.ip_src,
-        )
-        yield info_note(SOURCE_HASH, text, fields=sorted(fields))
+        yield Finding.of(SourceHash(leg.plan.packet.ip_src, sorted(fields)))
 
 
 def _omitted_endpoints(cluster: Cluster, leg: Leg) -> Iterator[Finding]:
@@ -60,20 +70,11 @@ def _omitted_endpoints(cluster: Cluster, leg: Leg) -> Iterator[Finding]:
     if len(omitted) in (0, len(ready)):
         return
     if uses_local_backends(leg.flows.trace):
-        yield info_note(
-            "local_endpoints", tr("The load balancer prefers the local endpoints, on the client's node.")
-        )
+        yield Finding.of(LocalEndpoints())
         return
     pods = backend_pods(cluster, service)
     names = endpoint_names({address: pods.get(host_of(address), "") for address in omitted})
-    title = tr(
-        "OVN sends no connections to {count} of {total} ready endpoints of {end}: {endpoints}.",
-        count=len(omitted),
-        total=len(ready),
-        end=service.key,
-        endpoints=names,
-    )
-    yield warning_note("omitted_endpoints", title)
+    yield Finding.of(OmittedEndpoints(len(omitted), len(ready), service.key, names))
 
 
 def _fields_in_flows(result: Leg) -> Collection[str]:

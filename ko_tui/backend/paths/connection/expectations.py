@@ -9,7 +9,7 @@ from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathEnds
 from ko_tui.backend.paths.diagnosis.exit_rules import has_nat_outgoing
 from ko_tui.ovn.addresses import in_networks
-from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.effects import Part
 from ko_tui.texts.i18n import tr
 
 
@@ -25,8 +25,8 @@ def check_translated(kernel: Kernel, routed: Routed, destination: Endpoint) -> N
         service, _ = service_at_node_port(cluster, packet.protocol, packet.port) or (None, 0)
     if service is not None and packet.port:
         _require_all_rules(kernel)
-        _require_conntrack(kernel)
-        raise faults.NO_PROXY_RULE.at(kernel.place, target=packet.target, service=service.title)
+        _require_conntrack(kernel, faults.NotTracked)
+        raise faults.NoProxyRule(kernel.place, packet.target, service.title).end()
 
 
 def check_exit(kernel: Kernel, routed: Routed, client: Endpoint) -> None:
@@ -36,9 +36,9 @@ def check_exit(kernel: Kernel, routed: Routed, client: Endpoint) -> None:
     own = (subnet for subnet in model.objects(Subnet) if subnet.vpc == model.flags.cluster_router)
     subnets = [subnet for subnet in own if in_networks(packet.destination, subnet.spec.cidr_block)]
     if any(not subnet.spec.vlan and has_port(subnet.spec.provider or DEFAULT_PROVIDER) for subnet in subnets):
-        raise faults.WRONG_ROUTE.at(
-            kernel.place, address=packet.destination, route=routed.route.description, family=packet.family
-        )
+        raise faults.WrongRoute(
+            kernel.place, packet.destination, routed.route.description, packet.family
+        ).end()
     keeps_pod_address = client.kind != "node" and packet.source in client.ips
     if (
         keeps_pod_address
@@ -46,8 +46,8 @@ def check_exit(kernel: Kernel, routed: Routed, client: Endpoint) -> None:
         and has_nat_outgoing(model, client.switch, packet.source, packet.destination)
     ):
         _require_all_rules(kernel)
-        _require_conntrack(kernel, Effect.MAY_STOP)
-        raise faults.NO_MASQUERADE.at(kernel.place, address=packet.source, subnet=client.switch)
+        _require_conntrack(kernel, faults.MasqueradeNotTracked)
+        raise faults.NoMasquerade(kernel.place, packet.source, client.switch).end()
 
 
 def _require_all_rules(kernel: Kernel) -> None:
@@ -56,6 +56,6 @@ def _require_all_rules(kernel: Kernel) -> None:
         raise PathEnds.unread(Part.NAT, kernel.place, tr("the eBPF maps of Cilium were not read"))
 
 
-def _require_conntrack(kernel: Kernel, verdict: Effect = Effect.STOPS) -> None:
+def _require_conntrack(kernel: Kernel, fault: type[faults.NotTracked]) -> None:
     if rules := kernel.firewall.notrack_rules:
-        raise kernel.firewall.loss_by(faults.NOT_TRACKED._replace(verdict=verdict), rules[0])
+        raise kernel.firewall.loss_by(fault, rules[0])

@@ -10,27 +10,26 @@ from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection import judge
 from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.connection.judge import deciding_hop, worst_path
-from ko_tui.backend.paths.diagnosis.flow_notes import EndpointNote, RandomEndpoint
+from ko_tui.backend.paths.diagnosis.deciding_rules import SeveralPolicies
+from ko_tui.backend.paths.diagnosis.flow_notes import EndpointNote, RandomEndpoint, SourceHash
 from ko_tui.backend.paths.diagnosis.install_rules import ProxyNote
 from ko_tui.backend.paths.diagnosis.model import (
-    CAUSE_OF,
-    SERVICE_SUMMARY,
-    SOURCE_HASH,
+    CauseOf,
     Diagnosis,
     KernelRoute,
 )
+from ko_tui.backend.paths.faults import Delivered
 from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.backend.paths.trace.proxy import PastProxy
 from ko_tui.ovn.effects import LOSING, STOPPING, UNCERTAIN, Basis, Effect
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import host_of
 from ko_tui.texts.catalog import text_for
-from ko_tui.texts.i18n import abbreviate, join, tr
+from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
 MAX_NAMED = 3  # endpoints in one sentence
 
@@ -48,11 +47,47 @@ class RespondingEndpoints(EndpointNote, frozen=True):
         return tr("Reachable: {endpoints}.", endpoints=self.names)
 
 
+class ServiceSummary(Fault, frozen=True):
+    """The verdict on all endpoints of a Service."""
+
+    key = "endpoints"
+    unknown: int
+    end: str
+    count: int
+    respond: int
+    packet_effect: Effect
+
+    @property
+    def title(self) -> str:
+        if self.unknown:
+            return self.fill(
+                N_("{respond} of {count} endpoints of {end} are reachable, and {unknown} not checked.")
+            )
+        return self.fill(N_("{respond} of {count} endpoints of {end} are reachable."))
+
+    def facts(self) -> dict[str, object]:
+        facts = super().facts() | {"traced": self.count - self.unknown, "responding": self.respond}
+        if not self.unknown:
+            del facts["unknown"]
+        return facts
+
+
+class FailingEndpoints(Fault, frozen=True):
+    key = "failing_endpoints"
+    title = N_("{endpoint}: {why}")
+    not_in_facts = ("endpoint", "why")
+    endpoint: str
+    why: str
+    endpoints: list[str]
+    severity: Severity
+    owner: ObjectRef | None
+
+
 def diagnosis(connection: ConnectionData) -> Diagnosis:
     """Return the explanation of the hop that decides, with a summary if the endpoints of a Service differ."""
     hop = deciding_hop(connection)
     notes = _notes(connection, hop)
-    causes = (note for note in notes if CAUSE_OF in note.facts and note.next_step)
+    causes = (note for note in notes if note.detail(CauseOf) and note.next_step)
     steps = [*(NextStep.of(cause) for cause in causes), *_next_steps(connection, hop)]
     if hop is not worst_path(connection).end or not _needs_summary(connection):
         return Diagnosis(hop, notes, hop.causes, steps)
@@ -64,9 +99,11 @@ def diagnosis(connection: ConnectionData) -> Diagnosis:
 def headline(connection: ConnectionData, found: Diagnosis) -> str:
     """Return the outcome and its reason in one line."""
     outcome = judge.outcome(connection)
-    policies = found.causes[0].facts.get("policies") if found.causes else None
-    if policies and found.is_by_flows and not (found.summary or found.hop.doubt):
-        text = tr("Blocked by {kind} {name}.", kind="NetworkPolicy", name=abbreviate(policies, MAX_NAMED))
+    several = found.causes[0].detail(SeveralPolicies) if found.causes else None
+    if several and found.is_by_flows and not (found.summary or found.hop.doubt):
+        text = tr(
+            "Blocked by {kind} {name}.", kind="NetworkPolicy", name=abbreviate(several.policies, MAX_NAMED)
+        )
         return text if outcome is Outcome.BLOCKED else outcome.headline(text)
     if outcome is Outcome.BLOCKED and found.cause_object and not found.summary:
         return tr("Blocked by {kind} {name}.", kind=found.cause_object.kind, name=found.cause_object.path)
@@ -81,7 +118,7 @@ def _allowed_headline(connection: ConnectionData, found: Diagnosis) -> str:
     """Return the headline of a path without a fault, and what was not tested."""
     path = connection.path
     sentences = [Outcome.ALLOWED.headline(found.headline)]
-    if path.is_read and not found.summary and found.hop.statement.key == "delivered":
+    if path.is_read and not found.summary and isinstance(found.hop.statement.fault, Delivered):
         sentences = [tr("Allowed in both directions.")]
     elif path.reply_leg and not path.is_read:
         sentences.append(tr("Return path OK."))
@@ -115,7 +152,7 @@ def _superseded_notes(connection: ConnectionData, deciding: Hop) -> tuple[type[F
         hidden += ProxyNote, PastProxy  # the rows show what the node really does
     if deciding.basis is Basis.OBSERVED or (deciding.text and not deciding.passes):
         hidden += (EndpointNote,)
-    if any(note.key == SOURCE_HASH for note in connection.notes):
+    if any(isinstance(note.fault, SourceHash) for note in connection.notes):
         hidden += (RandomEndpoint,)
     return hidden
 
@@ -152,18 +189,8 @@ def _summary(connection: ConnectionData) -> Finding:
     paths = connection.paths
     states = Counter(path.responds for path in paths)
     name = plan.service.key if plan.service.kind == "service" else plan.request.destination
-    values = {"end": name, "count": len(paths), "respond": states[True]}
-    title = tr("{respond} of {count} endpoints of {end} are reachable.", **values)
-    if states[None]:
-        title = tr(
-            "{respond} of {count} endpoints of {end} are reachable, and {unknown} not checked.",
-            unknown=states[None],
-            **values,
-        )
     verdict = combined_effect({Diagnosis(path.end).verdict for path in paths})
-    return verdict_finding(
-        SERVICE_SUMMARY, verdict, title, traced=len(paths) - states[None], responding=states[True]
-    )
+    return Finding.of(ServiceSummary(states[None], name, len(paths), states[True], verdict))
 
 
 def combined_effect(effects: set[Effect]) -> Effect:
@@ -187,12 +214,14 @@ def _endpoint_causes(connection: ConnectionData) -> list[Finding]:
     return [
         replace(paths[0].end.statement, verdict=None)
         if paths[0].end.text
-        else untyped_finding(
-            Severity.CRITICAL if paths[0].end.is_loss else Severity.UNKNOWN,
-            "failing_endpoints",
-            tr("{endpoint}: {why}", endpoint=_names(paths), why=why),
-            facts={"endpoints": sorted(path.endpoint.address for path in paths if path.endpoint)},
-            cause=shown,
+        else Finding.of(
+            FailingEndpoints(
+                _names(paths),
+                why,
+                sorted(path.endpoint.address for path in paths if path.endpoint),
+                Severity.CRITICAL if paths[0].end.is_loss else Severity.UNKNOWN,
+                shown,
+            )
         )
         for why, paths in list(alike.items())[:MAX_NAMED]
     ]

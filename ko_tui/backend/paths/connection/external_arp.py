@@ -13,21 +13,34 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.ports import known_bindings
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.crashed_checks import trace_check
 from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.faults import PossibleLoss
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.addresses import in_family, in_networks, split_addresses
-from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.packet import IP_PROTOCOLS, is_address, split_port
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 lazy from ko_tui.backend.network.difference import nbctl_command
 
 _ROUTER_MAC = "0a:00:00:00:00:02"  # any that OVN does not have
 _ROUTER_ADDRESSES = {4: "169.254.0.1", 6: "fe80::1"}  # likewise
+
+
+class ArpNotFlooded(PossibleLoss, frozen=True):
+    key = "arp_not_flooded"
+    title = N_(
+        "OVN does not deliver {protocol} requests for {address} from the physical network. The connection "
+        "works only while the router there has its MAC address cached."
+    )
+    advice = N_("Flood these requests, unless a node has hundreds of ports in one underlay subnet: {command}")
+    command: str
+    protocol: str
+    address: str
+    option: str
 
 
 @trace_check
@@ -101,15 +114,5 @@ def _is_answered(resolution: Resolution, owners: Sequence[str]) -> bool:
 
 
 def _finding(address: str, option: str) -> Finding:
-    title = tr(
-        "OVN does not deliver {protocol} requests for {address} from the physical network. The connection "
-        "works only while the router there has its MAC address cached.",
-        protocol="ND" if ":" in address else "ARP",
-        address=address,
-    )
     command = nbctl_command("set", "NB_Global", ".", f"options:{option}=true")
-    advice = tr(
-        "Flood these requests, unless a node has hundreds of ports in one underlay subnet: {command}",
-        command=command,
-    )
-    return verdict_finding("arp_not_flooded", Effect.MAY_STOP, title, advice, address=address, option=option)
+    return Finding.of(ArpNotFlooded(command, "ND" if ":" in address else "ARP", address, option))

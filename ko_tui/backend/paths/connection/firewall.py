@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from ko_tui.backend.model.facts.nftables import KUBE_PROXY
 from ko_tui.backend.model.facts.stack import KUBE_OVN, Stack
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting
+from ko_tui.backend.paths.faults import PathSetting
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.linux.hooks import Hook, pass_hook
@@ -29,9 +29,9 @@ _PROXY_CHAINS = ("KUBE-SVC-", "KUBE-SERVICES", "service")
 _OTHER_SOURCES = regex(r"(?:! -s|saddr !=) ([\da-f.:]+/\d+)")
 _OTHER_XFRM_SELECTORS = ("mark", "dev", "if_id", "type")
 _PROXY_DROPS = {
-    "KUBE-EXTERNAL-SERVICES": faults.NO_LOCAL_ENDPOINT,
-    "nodeport-endpoints-check": faults.NO_LOCAL_ENDPOINT,
-    "cluster-ips-check": faults.FIREWALL._replace(advice=faults.NO_PROXY_RULE.advice),
+    "KUBE-EXTERNAL-SERVICES": faults.NoLocalEndpoint,
+    "nodeport-endpoints-check": faults.NoLocalEndpoint,
+    "cluster-ips-check": faults.ProxyDrops,
 }
 
 
@@ -103,7 +103,7 @@ class Firewall:
         for policy in policies:
             words = set(policy.split())
             if len(policies) == 1 and "block" in words and words.isdisjoint(_OTHER_XFRM_SELECTORS):
-                raise faults.XFRM_BLOCKS.at(self.place, rule=policy)
+                raise faults.XfrmBlocks(self.place, policy).end()
             self.record.add(Part.FIREWALL, self.place, tr("IPsec policies not evaluated"), Effect.NOT_READ)
 
     def balance(self, packet: KernelPacket) -> KernelPacket:
@@ -112,7 +112,7 @@ class Firewall:
         if servers is None:
             return packet
         if not servers:
-            raise faults.NO_REAL_SERVER.at(self.place, target=packet.target)
+            raise faults.NoRealServer(self.place, packet.target).end()
         address, port = split_port(self.record.choose(servers))
         balanced = replace(
             packet, destination=address, port=int(port), asked=packet.destination, asked_port=packet.port
@@ -120,18 +120,18 @@ class Firewall:
         self.record.add(Part.NAT, self.place, f"IPVS {packet.target} → {balanced.target}", Effect.REWRITES)
         return balanced
 
-    def loss_by(self, fault: faults.Fault, rule: Rule) -> PathEnds:
+    def loss_by(self, fault: type[faults.RuleFault], rule: Rule) -> PathEnds:
         """Return the end of a path by a rule."""
         iptables = "ip6tables" if self.stack.family == 6 else "iptables"
         listing = "nft list table" if rule.is_native else f"{iptables}-save -c -t"
-        return fault.at(
+        return fault(
             self.place,
-            rule=rule.text,
-            chain=rule.chain,
-            table=rule.table,
-            tool="nftables" if rule.is_native else "iptables",
-            command=f"{listing} {shlex.join(rule.table.split())}",
-        )
+            rule.text,
+            rule.chain,
+            rule.table,
+            "nftables" if rule.is_native else "iptables",
+            f"{listing} {shlex.join(rule.table.split())}",
+        ).end()
 
     @cached_property
     def _chains(self) -> Sequence[BaseChain]:
@@ -158,12 +158,12 @@ class Firewall:
             return passing[0]
         if not passing:
             special = _PROXY_DROPS.get(drop.rule.chain) if drop.target == "DROP" else None
-            raise self.loss_by(special or faults.FIREWALL, drop.rule)
+            raise self.loss_by(special or faults.FirewallDrops, drop.rule)
         doubt = drop.doubt or passing[0].doubt or next(iter(doubts), "")
         if not doubt:
-            raise self.loss_by(faults.FIREWALL_AT_RANDOM, drop.rule)
+            raise self.loss_by(faults.FirewallDropsSome, drop.rule)
         with self.record.until_end():  # the rest of the path may show a certain loss
-            raise faults.FIREWALL_UNKNOWN.at(self.place, rule=doubt)
+            raise faults.UnknownRule(self.place, doubt).end()
         return passing[0]
 
     def _require_one(self, ways: Sequence[Way]) -> None:
@@ -172,17 +172,15 @@ class Firewall:
             rules = (*(way.translation.rule for way in ways if way.translation), *self.notrack_rules)
             unknown.append(ways[-1].doubt or next((rule.text for rule in rules if rule), ""))
         if unknown:
-            raise faults.FIREWALL_UNKNOWN.at(self.place, rule=unknown[0])
+            raise faults.UnknownRule(self.place, unknown[0]).end()
 
     def _describe_snat(self, source: str, rule: Rule) -> Finding:
         """Return which rule translates a source. That of kube-proxy for foreign sources has its cluster CIDR."""
-        values = {"place": self.place, "source": source, "rule": rule.text}
         if rule.chain.startswith(_PROXY_CHAINS) and (excepted := _OTHER_SOURCES.search(rule.text)):
             text = N_("kube-proxy in {place} masquerades {source}, which is outside its clusterCIDR {cidr}.")
-            return info_note("path.setting", tr(text, cidr=excepted[1], **values))
-        return info_note(
-            "path.setting", tr("{place} replaces the source {source} because of this rule: {rule}", **values)
-        )
+            return Finding.of(PathSetting(tr(text, place=self.place, source=source, cidr=excepted[1])))
+        text = N_("{place} replaces the source {source} because of this rule: {rule}")
+        return Finding.of(PathSetting(tr(text, place=self.place, source=source, rule=rule.text)))
 
     def _note_translation(self, way: Way) -> None:
         self._masquerade = self._masquerade or way.masquerade

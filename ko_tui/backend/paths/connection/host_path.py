@@ -2,16 +2,16 @@
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.service import notes_for_any_endpoint
 from ko_tui.backend.paths.connection.walk import Walk
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
-from ko_tui.backend.paths.faults import PathUnread, PhysicalRoute
+from ko_tui.backend.paths.faults import Delivered, PathUnread, PhysicalRoute
 from ko_tui.backend.paths.hops import Hop, NextStep, obstacle, with_texts
 from ko_tui.backend.paths.trace.model import Leg
-from ko_tui.ovn.effects import Effect, Part
-from ko_tui.texts.i18n import tr
+from ko_tui.ovn.effects import Part
+from ko_tui.texts.i18n import N_
 
 _SYMPTOMS = (
     Part.ROUTE,
@@ -19,6 +19,11 @@ _SYMPTOMS = (
     Part.NEIGHBOUR,
     Part.NAT,
 )  # the parts of a kernel that Kube-OVN and kube-proxy set up
+
+
+class NoFaultFound(Delivered, frozen=True):
+    title = N_("No fault was found on the path to {name} and back.")
+    name: str
 
 
 def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
@@ -36,7 +41,7 @@ def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
         skips_ovn=sent is None
         and (
             end is None
-            or end.statement.key != PathUnread.key
+            or not isinstance(end.statement.fault, PathUnread)
             or any(hop.part is Part.WIRE for hop in record.request)
         ),
     )
@@ -52,16 +57,10 @@ def path_of_walk(walk: Walk, logical: Path, predicted: Leg) -> Path:
 
 
 def _without_fault(walk: Walk, path: Path) -> Path:
-    title = tr("No fault was found on the path to {name} and back.", name=walk.server)
     difference = path.legs[0].difference
     steps = (NextStep.of(difference),) if difference else ()
-    request = with_texts(
-        path.request,
-        path.request[-1],
-        finding=verdict_finding("delivered", Effect.PASSES, title),
-        next_steps=steps,
-        causes=(),
-    )
+    finding = Finding.of(NoFaultFound(walk.server))
+    request = with_texts(path.request, path.request[-1], finding=finding, next_steps=steps, causes=())
     return replace(path, request=request)
 
 
@@ -80,7 +79,7 @@ def _completed(path: Path, logical: Path, *, has_entered: bool) -> Path:
         return replace(explained, skips_ovn=False)
     if logical.ends_in_reply:
         # The databases name the route that sends it to the physical network.
-        read = (hop for hop in path.reply if hop.passes or hop.statement.key != PhysicalRoute.key)
+        read = (hop for hop in path.reply if hop.passes or not isinstance(hop.statement.fault, PhysicalRoute))
         reply = logical.reply if expected.is_loss else (*read, expected)
         return replace(path, reply=reply, reply_leg=logical.reply_leg)
     if not has_entered:

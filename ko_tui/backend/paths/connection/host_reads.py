@@ -13,11 +13,11 @@ from ko_tui.backend.model.checks import with_dependencies
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.ports import known_receiver
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.groups import node_groups
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import pods_of
-from ko_tui.backend.model.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.nodes.pinger import Isolated, PodUnreached
@@ -33,18 +33,27 @@ from ko_tui.backend.paths.connection.service import CHECK_ONE_ENDPOINT
 from ko_tui.backend.paths.connection.switches import check_switches, unconfirmed_by_openflow
 from ko_tui.backend.paths.connection.tunnels import tunnel_port
 from ko_tui.backend.paths.connection.walk import Walk
-from ko_tui.backend.paths.diagnosis.model import BETWEEN_NODES
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
-from ko_tui.backend.paths.faults import PathUnread
+from ko_tui.backend.paths.faults import BetweenNodes, HopRow, PathUnread
 from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.recorded import has_stacks, has_whole_path
-from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.packet import host_of
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 
-_TUNNEL_PROBLEMS = (Isolated.key, PodUnreached.key)
+_TUNNEL_PROBLEMS = (Isolated, PodUnreached)
 MAX_ENDPOINTS = 20  # that are followed to their sockets; those on one node share their execs
+
+
+class HairpinUnread(PathUnread, frozen=True):
+    title = N_("The pods' kernels are not read for a packet that a NAT gateway sends back into its VPC.")
+
+
+class EndpointsUnread(PathUnread, frozen=True):
+    title = N_("The kernels of only {count} endpoints are read.")
+    advice = CHECK_ONE_ENDPOINT
+    count: int
 
 
 def can_read_path(cluster: Cluster, plan: TracePlan) -> bool:
@@ -94,11 +103,8 @@ def receivers_of(model: Model, target: Endpoint) -> Sequence[Endpoint]:
 def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
     """Return a connection whose paths were read on the hosts. ``logical`` has those from the databases alone."""
     if len(logical.path.legs) > 1:
-        title = tr("The pods' kernels are not read for a packet that a NAT gateway sends back into its VPC.")
         return logical.showing(
-            logical.path.followed_by(
-                Hop.unread(Part.ROUTE, "", verdict_finding(PathUnread.key, Effect.NOT_READ, title))
-            )
+            logical.path.followed_by(Hop.unread(Part.ROUTE, "", Finding.of(HairpinUnread())))
         )
     predicted = replace(logical.leg, model=current_model(cluster))
     first = _first_walk(logical, predicted)
@@ -114,7 +120,7 @@ def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
     walks = [first, *(Walk(predicted, endpoint).run() for endpoint in others[: MAX_ENDPOINTS - 1])]
     result = _from_walks(logical, predicted, check_switches(cluster, walks), others[MAX_ENDPOINTS - 1 :])
     end = result.path.end
-    if note := read_or(None, loss_between_nodes, end.statement.key, result):
+    if note := read_or(None, loss_between_nodes, end.statement.fault, result):
         advised = result.path.explaining_end(next_steps=(NextStep.of(note),))
         return result.showing(advised).noting(note)
     return result
@@ -158,10 +164,7 @@ def _from_walks(
         )
     worst = read.path if logical.is_pinned else worst_path(read)
     shown = next(address for address, path in paths.items() if path is worst)
-    title = tr("The kernels of only {count} endpoints are read.", count=len(walks))
-    gap = Hop.unread(
-        Part.SOCKET, "", verdict_finding(PathUnread.key, Effect.NOT_READ, title, tr(CHECK_ONE_ENDPOINT))
-    )
+    gap = Hop.unread(Part.SOCKET, "", Finding.of(EndpointsUnread(len(walks))))
     paths |= {address: known.get(address, Path(worst.legs, ())).followed_by(gap) for address in unread}
     order = [address for address in known | paths if address in paths]
     named = (
@@ -173,14 +176,14 @@ def _from_walks(
     return replace(logical, paths=tuple(named), shown=order.index(shown))
 
 
-def loss_between_nodes(key: str, result: Connection) -> Finding | None:
-    """Return a note on the only unread part of a path on which a pinger has the problem ``key``. Raises UnreadError."""
+def loss_between_nodes(problem: Fault, result: Connection) -> Finding | None:
+    """Return a note on the only unread part of a path on which a pinger has a ``problem``. Raises UnreadError."""
     others = (
-        hop
-        for hop in result.path.hops
-        if not hop.passes and hop.statement.key not in (*_TUNNEL_PROBLEMS, Part.WIRE)
+        fault
+        for fault in (hop.statement.fault for hop in result.path.hops if not hop.passes)
+        if not (fault.is_like(*_TUNNEL_PROBLEMS) or (type(fault) is HopRow and fault.part is Part.WIRE))
     )
-    if key not in _TUNNEL_PROBLEMS or not result.path.is_read or any(others):
+    if not (problem.is_like(*_TUNNEL_PROBLEMS) and result.path.is_read) or any(others):
         return None
     examined = result.leg
     model = examined.model
@@ -189,18 +192,5 @@ def loss_between_nodes(key: str, result: Connection) -> Finding | None:
         return None
     protocol, port = tunnel_port(model, nodes[0])
     near, far = (",".join(bridge(model, node).tunnel_addresses) for node in nodes)
-    title = tr(
-        "Both nodes pass the packet, so the network between them probably drops the tunnel: {protocol} {port} "
-        "between {near} and {far}.",
-        protocol=protocol.upper(),
-        port=port,
-        near=near,
-        far=far,
-    )
-    advice = tr(
-        "Check routes, firewalls and security groups between these addresses. To confirm it while pings run: ko-tui "
-        "follow {source} {address} icmp",
-        source=examined.plan.source.key,
-        address=examined.traced.last_address(),
-    )
-    return replace(warning_note(BETWEEN_NODES, title), next_step=advice)
+    address = examined.traced.last_address()
+    return Finding.of(BetweenNodes(protocol.upper(), port, near, far, examined.plan.source.key, address))

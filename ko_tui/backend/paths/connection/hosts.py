@@ -63,7 +63,7 @@ class Host(NamedTuple):
                     tr("No interface has the addresses of {port}.", port=nic.lsp), is_error=True
                 )
             if mac and link.mac != mac:
-                raise faults.WRONG_MAC.at(self.name, device=link.name, mac=mac, expected=link.mac)
+                raise faults.WrongMac(self.name, link.name, mac, link.mac).end()
             return self.kernel.receive(packet, link.name)
 
     def receive_from_network(self, packet: KernelPacket, address: str) -> Routed:

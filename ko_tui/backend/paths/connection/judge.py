@@ -6,13 +6,20 @@ logical flows do, and what could happen. The last three are ordered by :func:`ob
 
 from msgspec.structs import replace
 
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.data import ConnectionData, Path
-from ko_tui.backend.paths.hops import Hop, obstacle
+from ko_tui.backend.paths.faults import PossibleLoss
+from ko_tui.backend.paths.hops import Hop, is_after_syn, obstacle
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
+
+
+class TrafficContradicts(PossibleLoss, frozen=True):
+    key = "traffic.contradicts"
+    title = N_("{seen} But the trace shows a loss.")
+    seen: str
 
 
 def outcome(connection: ConnectionData) -> Outcome:
@@ -54,8 +61,7 @@ def _with_traffic(connection: ConnectionData, read: Hop, seen: Hop) -> Hop:
         return read
     if not read.is_loss:
         return seen
-    title = tr("{seen} But the trace shows a loss.", seen=seen.statement.title)
-    doubt = verdict_finding("traffic.contradicts", Effect.MAY_STOP, title)
+    doubt = Finding.of(TrafficContradicts(seen.statement.title))
     causes = (replace(read.statement, verdict=None), *read.causes)
     return replace(seen, effect=Effect.MAY_STOP, finding=doubt, causes=causes, next_steps=read.next_steps)
 
@@ -66,7 +72,7 @@ def _is_of_path(connection: ConnectionData, hop: Hop) -> bool:
 
 def outlasts_handshake(hop: Hop) -> bool:
     """Return whether a hop loses only some packets, or may, so that one short connection does not refute it."""
-    is_of_open_connections = hop.part is Part.TRAFFIC and bool(hop.statement.facts.get("is_after_syn"))
+    is_of_open_connections = hop.part is Part.TRAFFIC and is_after_syn(hop.statement)
     return not hop.passes and (
         hop.effect is Effect.STOPS_SOME or hop.part is Part.METER or is_of_open_connections
     )

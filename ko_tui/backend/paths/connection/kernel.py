@@ -111,9 +111,7 @@ class Kernel:
 
     def _leave(self, original: KernelPacket, packet: KernelPacket, route: Route) -> Routed:
         if len(route.devices) > 1:
-            raise faults.UNKNOWN_ROUTE.at(
-                self.place, address=packet.destination, route=route.description, family=packet.family
-            )
+            raise faults.UnknownRoute(self.place, packet.destination, route.description, packet.family).end()
         device = _device(route)
         hop = route.gateway or packet.destination
         via = f" via {route.gateway}" if route.gateway else ""
@@ -179,9 +177,9 @@ class Kernel:
         route = self.stack.route(packet)
         if route.is_usable:
             return route
-        rejection = faults.NO_ROUTE if route.type == "none" else faults.REJECTING_ROUTE
-        fault = rejection if route.rejects else faults.UNKNOWN_ROUTE
-        raise fault.at(self.place, address=packet.destination, route=route.description, family=packet.family)
+        rejection = faults.NoRoute if route.type == "none" else faults.RejectingRoute
+        fault = rejection if route.rejects else faults.UnknownRoute
+        raise fault(self.place, packet.destination, route.description, packet.family).end()
 
     def _source_for(self, route: Route, destination: str) -> str:
         if route.source or route.type == "local":
@@ -212,7 +210,7 @@ class Kernel:
         device = packet.in_interface
         back = self._route_back(packet, route)
         if back.type == "local" and not self.stack.is_enabled_on(device, "accept_local"):
-            raise faults.OWN_ADDRESS.at(self.place, address=packet.source, device=back.device)
+            raise faults.OwnAddress(self.place, packet.source, back.device).end()
         settings = self.stack.device_settings()
         modes = {settings.get(name, {}).get("rp_filter") for name in ("all", device)}
         is_valid = (
@@ -221,14 +219,8 @@ class Kernel:
             else "strict" not in modes or (back.is_usable and device in back.devices)
         )
         if not is_valid:
-            fault = faults.UNKNOWN_ROUTE if back.type == "unknown" else faults.REVERSE_PATH
-            raise fault.at(
-                self.place,
-                address=packet.source,
-                device=device,
-                route=back.description or tr("none"),
-                family=4,
-            )
+            fault = faults.UnknownRouteBack if back.type == "unknown" else faults.ReversePath
+            raise fault(self.place, packet.source, device, back.description or tr("none"), 4).end()
 
     def _route_back(self, packet: KernelPacket, route: Route) -> Route:
         reply = replace(packet.reply(), in_interface=_device(route))
@@ -241,7 +233,7 @@ class Kernel:
         """End the path of a packet for another host if forwarding is off."""
         if not self.stack.forwards(packet.in_interface):
             setting = self.stack.forwarding_setting(packet.in_interface)
-            raise faults.NO_FORWARDING.at(self.place, address=packet.destination, setting=setting)
+            raise faults.NoForwarding(self.place, packet.destination, setting).end()
 
 
 def _device(route: Route) -> str:

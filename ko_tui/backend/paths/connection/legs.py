@@ -6,8 +6,8 @@ from itertools import takewhile
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import find_destination
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.hosts import Host
 from ko_tui.backend.paths.connection.kernel import Routed
@@ -16,6 +16,7 @@ from ko_tui.backend.paths.connection.record import PathEnds, PathRecord
 from ko_tui.backend.paths.connection.reply import REPLY_STATE, TCP_SYN_ACK, lost_reply
 from ko_tui.backend.paths.diagnosis.next_steps import next_step
 from ko_tui.backend.paths.diagnosis.places import table_hops
+from ko_tui.backend.paths.faults import Composed, FlowEnd
 from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.address_resolution import Resolution, resolve_address
 from ko_tui.backend.paths.trace.local import simulate_verdict
@@ -27,9 +28,17 @@ from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, NORTHD_PRIORITY
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.packet import ECHO_TYPES, Packet, Protocol
+from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.simulate.conntrack import Tracker
 
 _TCP_ACK = 0x10
+
+
+class AckDropped(Composed, FlowEnd, frozen=True):
+    """An ACL drops the ACK that completes a handshake."""
+
+    key_titles = ()
+    advice: str
 
 
 class Legs:
@@ -102,13 +111,8 @@ class Legs:
             "ct." in flow.match and ACL_OFFSET <= (flow.priority or 0) < NORTHD_PRIORITY
         ):
             advice = next_step("acl", switch=outcome.datapath).text
-            raise PathEnds(
-                Hop.of(
-                    Part.ACL,
-                    outcome.datapath,
-                    verdict_finding("acl", Effect.STOPS, ack.flows.headline, advice),
-                )
-            )
+            fault = AckDropped(Reason.ACL, ack.flows.headline, Effect.STOPS, advice)
+            raise PathEnds(Hop.of(Part.ACL, outcome.datapath, Finding.of(fault)))
 
     def _trace_request(self, plan: TracePlan) -> Leg:
         leg = self.predicted
@@ -165,11 +169,11 @@ class Legs:
         hop = routed.next_hop
         entry = host.kernel.stack.neighbour(hop, link.name)
         if not (link.uses_arp or entry.state == "PERMANENT"):
-            raise faults.NO_ARP.at(host.name, device=link.name)
+            raise faults.NoArp(host.name, link.name).end()
         resolution = resolve_address(self._cluster, plan, hop)
         expected = resolution.mac or (resolution.parent_mac if entry.is_static else "")
         if entry.mac and expected not in ("", entry.mac) and not resolution.is_router(entry.mac):
-            raise faults.WRONG_NEIGHBOUR.at(host.name, address=hop, mac=entry.mac, expected=expected)
+            raise faults.WrongNeighbour(host.name, hop, entry.mac, expected).end()
         return entry.mac or self._resolved_mac(host, plan, routed, resolution)
 
     def _resolved_mac(self, host: Host, plan: TracePlan, routed: Routed, resolution: Resolution) -> str:
@@ -182,10 +186,8 @@ class Legs:
             return self._usual_mac(plan)
         # Once a router has failed, an IPv6 host prefers any other route (RFC 4191, section 3.2).
         may_fall_back = ":" in routed.route.gateway and routed.route.network != "::/0"
-        fault = faults.SILENT_HOP._replace(verdict=Effect.MAY_STOP) if may_fall_back else faults.SILENT_HOP
-        raise fault.at(
-            host.name, address=routed.next_hop, route=routed.route.description, family=plan.packet.family
-        )
+        fault = faults.PossiblySilentHop if may_fall_back else faults.SilentHop
+        raise fault(host.name, routed.next_hop, routed.route.description, plan.packet.family).end()
 
     def _usual_mac(self, plan: TracePlan) -> str:
         predicted = self.predicted.plan.packet

@@ -2,16 +2,26 @@
 
 from msgspec.structs import replace
 
-from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.paths.connection.data import Path
+from ko_tui.backend.paths.connection.unsent import unsent_fault
 from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.address_resolution import usual_resolutions
 from ko_tui.backend.paths.trace.gateway import trace_past_gateway
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.paths.trace.proxy import plan_to_endpoint, trace_past_proxy
-from ko_tui.ovn.effects import Part
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.texts.i18n import join
+
+
+class NoGatewayBackend(Fault, frozen=True):
+    """A gateway sends the packet to an address whose MAC address is not known."""
+
+    key = "gateway_no_backend"
+    title: str
+    packet_effect: Effect
 
 
 def walk_request(plan: TracePlan, trace: TraceLeg) -> Path:
@@ -24,7 +34,7 @@ def walk_request(plan: TracePlan, trace: TraceLeg) -> Path:
     except NoDestinationMacError as error:
         title = join(" ", (path.end.statement.title, error.what))
         return path.followed_by(
-            Hop.of(Part.NEIGHBOUR, "", verdict_finding("gateway_no_backend", error.verdict, title))
+            Hop.of(Part.NEIGHBOUR, "", Finding.of(NoGatewayBackend(title, error.verdict)))
         )
     return _continued(path, leg) if leg else path
 
@@ -44,10 +54,8 @@ def walk_to_endpoint(plan: TracePlan, endpoint: str, trace: TraceLeg, first: Pat
             )
         return walk_request(replace(plan, lb_dst=endpoint), trace)
     except NoDestinationMacError as error:  # a proxy has chosen an address that no port has
-        return Path(
-            first.legs,
-            (Hop.of(Part.NEIGHBOUR, "", verdict_finding(error.reason, error.verdict, error.what)),),
-        )
+        fault = replace(unsent_fault(error), advice="", packet_effect=error.verdict)
+        return Path(first.legs, (Hop.of(Part.NEIGHBOUR, "", Finding.of(fault)),))
 
 
 def walk_neighbours(path: Path) -> Path:

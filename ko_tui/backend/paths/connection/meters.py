@@ -1,18 +1,44 @@
 """Read the meters that a packet passes, on their nodes."""
 
-from msgspec.structs import replace
-
 from ko_tui.backend.model.facts.meters import meter_drops, meter_owner, meter_switches
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import unread_finding
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.explain.trace.lossy_actions import Meter, lossy_actions
-from ko_tui.texts.i18n import abbreviate, join, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
 MAX_NAMED = 3  # switches
+
+
+class MeterDrops(Fault, frozen=True):
+    key = "meter"
+    advice = N_("List the QoS rules: ko-tui nbctl qos-list {switch}")
+    switch: str
+    node: str
+    dropped: int
+    count: int
+    limit: str
+    match: str
+    shared_with: list[str]
+    packet_effect: Effect
+    owner: ObjectRef | None
+
+    @property
+    def title(self) -> str:
+        own = self.fill(N_("A meter on {node} has dropped {dropped} of {count} packets: {limit} ({match})."))
+        others = abbreviate(self.shared_with, MAX_NAMED)
+        shared = tr("{switch} shares it with {others}.", switch=self.switch, others=others)
+        return join(" ", (own, shared)) if others else own
+
+    def facts(self) -> dict[str, object]:
+        return (
+            {"switch": self.switch, "shared_with": self.shared_with} if self.shared_with else super().facts()
+        )
 
 
 def meter_hops(leg: Leg) -> list[Hop]:
@@ -33,24 +59,11 @@ def _read(leg: Leg, meter: Meter) -> Hop:
         return Hop.unread(hop.part, hop.place, unread_finding(error), text)
     if not drops.dropped:
         return hop
-    title = tr(
-        "A meter on {node} has dropped {dropped} of {count} packets: {limit} ({match}).",
-        node=node,
-        dropped=drops.dropped,
-        count=drops.packets,
-        limit=text,
-        match=stage.stage.match,
-    )
     others = [
         name for name in read_or([], meter_switches, leg.model, stage.stage.uuid) if name != stage.datapath
     ]
-    if others:
-        shared = tr(
-            "{switch} shares it with {others}.", switch=stage.datapath, others=abbreviate(others, MAX_NAMED)
-        )
-        title = join(" ", (title, shared))
-    advice = tr("List the QoS rules: ko-tui nbctl qos-list {switch}", switch=stage.datapath)
-    finding = verdict_finding(
-        "meter", Effect.STOPS_SOME if drops.is_rising else Effect.MAY_STOP, title, advice, shared_with=others
+    effect = Effect.STOPS_SOME if drops.is_rising else Effect.MAY_STOP
+    fault = MeterDrops(
+        stage.datapath, node, drops.dropped, drops.packets, text, stage.stage.match, others, effect, rule
     )
-    return Hop.of(hop.part, hop.place, replace(finding, cause=rule), text)
+    return Hop.of(hop.part, hop.place, Finding.of(fault), text)

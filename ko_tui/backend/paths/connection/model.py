@@ -1,10 +1,10 @@
 """A connection with its outcome and its explanation."""
 
-from collections.abc import Collection
 from functools import cached_property
 
 from msgspec.structs import replace
 
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection import explanation, judge, view
@@ -54,6 +54,8 @@ class Connection(ConnectionData, frozen=True, dict=True):
         """Return the connection with further hops that all paths share."""
         return replace(self, shared=self.shared + hops)
 
-    def noting(self, *notes: Finding, replacing: Collection[str] = ()) -> Connection:
-        """Return the connection with further notes, and without those that have the keys ``replacing``."""
-        return replace(self, notes=(*(note for note in self.notes if note.key not in replacing), *notes))
+    def noting(self, *notes: Finding, replacing: tuple[type[Fault], ...] = ()) -> Connection:
+        """Return the connection with further notes, and without those of the classes ``replacing``."""
+        return replace(
+            self, notes=(*(note for note in self.notes if not isinstance(note.fault, replacing)), *notes)
+        )

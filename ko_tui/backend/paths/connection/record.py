@@ -6,17 +6,23 @@ from contextlib import contextmanager
 from msgspec.structs import replace
 
 from ko_tui.backend.model.facts.pingers import PingTest
-from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import verdict_finding
+from ko_tui.backend.model.finding import Detail, Finding
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.model.untyped import untyped_replace
-from ko_tui.backend.paths.faults import PathUnread
+from ko_tui.backend.paths.faults import AtPlace, Composed, PathUnread
 from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.next_hop import NoDestinationMacError
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import split_port
 from ko_tui.texts.i18n import english, join, tr
+
+
+class PartUnread(PathUnread, Composed, AtPlace, frozen=True):
+    """A read in a pod or on a node has failed."""
+
+    title: str
+    advice: str
+    is_not_saved: bool
 
 
 class PathEnds(Exception):
@@ -128,25 +134,23 @@ class PathRecord:
                 self.current.append(hop.in_reply() if self.is_reply else hop)
 
 
-def _retitled(hop: Hop, before: str, after: str, **facts: object) -> Hop:
+def _retitled(hop: Hop, before: str, after: str, *details: Detail) -> Hop:
     if hop.finding is None:
         return hop
     title = hop.finding.title
     if after and not english(title).endswith("."):  # it ends with a rule or a route
         title = tr("{text}.", text=title)
     title = join(" ", filter(None, (before, title, after)))
-    return replace(
-        hop, finding=untyped_replace(hop.finding, title=title, facts={**hop.finding.facts, **facts})
-    )
+    return replace(hop, finding=replace(hop.finding, title=title).having(*details))
 
 
 @contextmanager
-def noting(sentence: str, **facts: object) -> Iterator[None]:
-    """Add a sentence and facts to the finding with which the block ends the path."""
+def noting(sentence: str, *details: Detail) -> Iterator[None]:
+    """Add a sentence and details to the finding with which the block ends the path."""
     try:
         yield
     except PathEnds as end:
-        end.hop = end.hop and _retitled(end.hop, sentence, "", **facts)
+        end.hop = end.hop and _retitled(end.hop, sentence, "", *details)
         raise
 
 
@@ -161,7 +165,5 @@ def reading(part: Part, place: str) -> Iterator[None]:
         title = error.what
         if not isinstance(failure, NoDestinationMacError):  # that concerns the next hop, and not this place
             title = tr("{name} could not be read: {why}", name=place, why=title)
-        finding = verdict_finding(
-            PathUnread.key, Effect.NOT_READ, title, error.advice, place=place, is_not_saved=error.is_not_saved
-        )
+        finding = Finding.of(PartUnread(place, title, error.advice, error.is_not_saved))
         raise PathEnds(Hop.unread(part, place, finding, tr("not read: {why}", why=error.what))) from None

@@ -3,25 +3,62 @@
 from msgspec.structs import replace
 
 from ko_tui.backend.access.recorded import RecordedConnection
-from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
+from ko_tui.backend.model.fault import Fault, Note
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.faults import PossibleLoss, TextOnly
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.recorded import time_text
-from ko_tui.ovn.effects import Effect, Part
-from ko_tui.texts.i18n import tr
+from ko_tui.ovn.effects import Part
+from ko_tui.texts.i18n import N_, tr
 
-RECORDED = "recorded"
-RECORDED_FAILURE = "recorded.failure"
-RECORDED_DIFFERS = "recorded.differs"
-RECORDED_OUTDATED = "recorded.outdated"
+
+class RecordingNote(Note, frozen=True):
+    key = "recorded"
+
+
+class RecordedAt(RecordingNote, frozen=True):
+    at: str
+
+    @property
+    def title(self) -> str:
+        return tr("Recorded at {time}.", time=time_text(self.at))
+
+
+class HasRecordedPackets(RecordingNote, frozen=True):
+    title = N_("Show them with --probe.")
+
+
+class RecordedUnchecked(Fault, frozen=True):
+    key = "recorded.unchecked"
+    title = N_("An older ko-tui recorded this connection as not checked.")
+
+
+class RecordingDiffers(PossibleLoss, frozen=True):
+    key = "recorded.differs"
+    title = N_(
+        "The result of the recording differs from that of the live cluster. Redaction, a failed "
+        "read or a change while saving can cause that."
+    )
+
+
+class RecordedFailure(PossibleLoss, frozen=True):
+    key = "recorded.failure"
+    title = N_("The path shows no fault, but the recorded packets were lost.")
+
+
+class OutdatedPackets(TextOnly, frozen=True):
+    key = "recorded.outdated"
+    title = N_("The packets of {time} are ignored: the path had a different result then.")
+    time: str
 
 
 def as_recorded(result: Connection, at: str) -> Connection:
     """Return a connection with the time at which its last part was recorded, ready for its recorded packets."""
-    note = info_note(RECORDED, tr("Recorded at {time}.", time=time_text(at)), at=at)
+    note = Finding.of(RecordedAt(at))
     shared = tuple(hop for hop in result.shared if hop.part is not Part.PROBE)
-    return replace(result.noting(note, replacing={RECORDED}), shared=shared, recorded_at=at)
+    return replace(result.noting(note, replacing=(RecordingNote,)), shared=shared, recorded_at=at)
 
 
 def checked_replay(result: Connection, recording: RecordedConnection) -> Connection:
@@ -30,22 +67,13 @@ def checked_replay(result: Connection, recording: RecordedConnection) -> Connect
     # A loss in OVN needs no output of a node.
     is_lost_in_ovn = result.works is False and not result.path.end.text
     if recording.works is None and (is_lost_in_ovn or (result.works and not recording.has_gap)):
-        result = result.noting(
-            warning_note("recorded.unchecked", tr("An older ko-tui recorded this connection as not checked."))
-        )
+        result = result.noting(Finding.of(RecordedUnchecked()))
     elif result.works not in (None, recording.works):
-        title = tr(
-            "The result of the recording differs from that of the live cluster. Redaction, a failed "
-            "read or a change while saving can cause that."
-        )
-        doubt = Hop.of(Part.RECORDING, "", verdict_finding(RECORDED_DIFFERS, Effect.MAY_STOP, title))
+        doubt = Hop.of(Part.RECORDING, "", Finding.of(RecordingDiffers()))
         return replace(result, paths=(Path(result.path.legs, (doubt,)),), shown=0)
     if result.works and recording.packets.show_failure:
-        title = tr("The path shows no fault, but the recorded packets were lost.")
-        result = result.noting(info_note(RECORDED, tr("Show them with --probe.")))
-        return result.depending_on(
-            Hop.of(Part.PROBE, "", verdict_finding(RECORDED_FAILURE, Effect.MAY_STOP, title))
-        )
+        result = result.noting(Finding.of(HasRecordedPackets()))
+        return result.depending_on(Hop.of(Part.PROBE, "", Finding.of(RecordedFailure())))
     return result
 
 
@@ -57,10 +85,7 @@ def unless_outdated(
     read = as_recorded(result, result.recorded_at)
     is_same_path = path_works is (probe.path_works if probe else read.works)
     agrees = replayed.works is read.works and not (have_arrived and read.works is False)
-    if (is_same_path or agrees) and all(each.key != RECORDED_DIFFERS for each in result.diagnosis.findings):
+    if (is_same_path or agrees) and not result.diagnosis.find(RecordingDiffers):
         return replayed
-    title = tr(
-        "The packets of {time} are ignored: the path had a different result then.",
-        time=time_text(replayed.recorded_at),
-    )
-    return result.noting(warning_note(RECORDED_OUTDATED, title), replacing={RECORDED, RECORDED_OUTDATED})
+    note = Finding.of(OutdatedPackets(time_text(replayed.recorded_at)))
+    return result.noting(note, replacing=(RecordingNote, OutdatedPackets))

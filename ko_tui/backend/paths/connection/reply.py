@@ -19,18 +19,15 @@ from ko_tui.backend.model.names.lookup import (
     owner_of_address,
     service_ports,
 )
-from ko_tui.backend.model.outcome import LOST_REPLY
-from ko_tui.backend.model.packet_findings import verdict_finding
-from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.diagnosis.bindings import exit_port
 from ko_tui.backend.paths.diagnosis.endpoint_rules import receiver_has_address
+from ko_tui.backend.paths.diagnosis.exit_rules import ReroutedOut, RoutedOut
 from ko_tui.backend.paths.diagnosis.next_steps import capture_step, next_step
 from ko_tui.backend.paths.diagnosis.route_rules import diverting_route
 from ko_tui.backend.paths.diagnosis.traced_packet import skips_conntrack
-from ko_tui.backend.paths.faults import PathUnread
+from ko_tui.backend.paths.faults import Cause, Composed, Loss, PathUnread
 from ko_tui.backend.paths.hops import Hop, NextStep, physical_route
 from ko_tui.backend.paths.trace.model import Leg, TraceLeg, TracePlan
 from ko_tui.backend.paths.trace.next_hop import WrongGatewayError
@@ -39,6 +36,7 @@ from ko_tui.backend.paths.trace.request import TraceRequest, check_request
 from ko_tui.errors import UsageError
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.reason import Reason
 from ko_tui.ovn.verdict import Verdict
@@ -47,7 +45,37 @@ from ko_tui.texts.i18n import N_, tr
 REPLY_STATE = ("est,rpl",) * 4  # for each pass through conntrack
 TCP_SYN_ACK = 0x12
 _REDIRECTS_BACKEND = 200  # the priority of a load balancer in lr_in_gw_redirect (ovn-northd(8))
-_SENT_OUT = ("rerouted_out", "routed_out")  # by a route, although the destination is inside the cluster
+_SENT_OUT = (ReroutedOut, RoutedOut)  # by a route, although the destination is inside the cluster
+
+
+class ReplyLost(Loss, frozen=True):
+    key = "reply_lost"
+    title = N_("Reply lost: {reason}")
+    reason: str
+
+
+class ReplyNotTraced(Composed, frozen=True):
+    key = "reply_not_traced"
+    title = N_("The reply could not be traced: {why}")
+    packet_effect = Effect.NOT_READ
+    why: str
+    advice: str
+
+
+class MasqueradeUnread(PathUnread, frozen=True):
+    title = N_("It leaves by another node, unless {node} masquerades the client. That was not read.")
+    node: str
+
+
+class RedirectedReply(Cause, frozen=True):
+    key = "redirected_reply"
+    title = N_(
+        "Load balancer {name} of router {router} has this backend, so lr_in_gw_redirect sends the reply to the "
+        "gateway node, which does not translate it."
+    )
+    name: str
+    router: str
+    owner: ObjectRef | None
 
 
 def walk_reply(
@@ -75,12 +103,7 @@ def walk_reply(
         return path
     if not reads_kernels and _depends_on_masquerade(reply, request):
         node = request.plan.source.node
-        title = tr(
-            "It leaves by another node, unless {node} masquerades the client. That was not read.", node=node
-        )
-        end: Hop | None = Hop.unread(
-            Part.NAT, node, verdict_finding(PathUnread.key, Effect.NOT_READ, title)
-        ).in_reply()
+        end: Hop | None = Hop.unread(Part.NAT, node, Finding.of(MasqueradeUnread(node))).in_reply()
     else:
         end = _reply_obstacle(reply, request)
     return replace(
@@ -109,7 +132,7 @@ def _reply_obstacle(reply: Leg, request: Leg) -> Hop | None:
     if not reply.difference and (route := diverting_route(reply.traced, reply.model, sender)):
         return replace(lost_reply(reply, route.title), next_steps=(NextStep.of(Finding.of(route)),))
     if sender.kind == "node" and _returns_by_physical_network(reply, request):
-        exit_hop = end if end.statement.key in _SENT_OUT else None
+        exit_hop = end if isinstance(end.statement.fault, _SENT_OUT) else None
         return physical_route(reply.traced.last_address(), exit_hop).in_reply()
     return lost_reply(reply, _why_lost(reply, sender))
 
@@ -137,8 +160,7 @@ def lost_reply(reply: Leg, why: str) -> Hop:
 
 
 def _loss(part: Part, why: str, *steps: NextStep) -> Hop:
-    finding = verdict_finding(LOST_REPLY, Effect.STOPS, tr("Reply lost: {reason}", reason=why))
-    return replace(Hop.of(part, "", finding), next_steps=steps)
+    return replace(Hop.of(part, "", Finding.of(ReplyLost(why))), next_steps=steps)
 
 
 def _plan_traceable_reply(cluster: Cluster, result: Leg, known: Mapping[str, Endpoint]) -> TracePlan | None:
@@ -204,7 +226,7 @@ def _why_lost(reply: Leg, sender: Endpoint) -> str:
     finding = reply.end.statement
     if reply.difference:
         return reply.difference.title  # the route that the reply takes instead is not at fault
-    if not reply.diagnosis.arrives or reply.flows.is_answered or finding.key in _SENT_OUT:
+    if not reply.diagnosis.arrives or reply.flows.is_answered or isinstance(finding.fault, _SENT_OUT):
         reason = reply.diagnosis.is_by_flows and reply.flows.reason
         return next((cause.title for cause in reply.end.causes), reason or finding.title)
     ports = ", ".join(trace.outputs)
@@ -253,13 +275,9 @@ def _redirecting_balancer(reply: Leg, address: str) -> Finding | None:
     ):
         return None
     row = read_or({}, flow_objects, reply.model.cluster, [step.stage.uuid]).get(step.stage.uuid)
-    title = tr(
-        "Load balancer {name} of router {router} has this backend, so lr_in_gw_redirect sends the reply to the "
-        "gateway node, which does not translate it.",
-        name=row.name if row else step.stage.uuid,
-        router=step.datapath,
+    return Finding.of(
+        RedirectedReply(row.name if row else step.stage.uuid, step.datapath, row and (row.owner or row))
     )
-    return untyped_finding(Severity.CRITICAL, "redirected_reply", title, cause=row and (row.owner or row))
 
 
 class UntraceableReplyError(UsageError):

@@ -95,14 +95,14 @@ class WholePath(Struct, frozen=True, dict=True):
     def table_row(self, stage: int) -> RailRow:
         """Return the table where OpenFlow differs from the logical flows, or else that of a stage, or the first."""
         assert self.datapath is not None
-        findings = self.datapath.findings
-        wanted = findings[0].facts["stage"] if findings else stage
+        differing = self.datapath.differing_stage
+        wanted = stage if differing is None else differing
         rows = list(self._table_rows(self.datapath, is_unfolded=False))
         for row in rows:
             _, lookup = self.table_at(row) or (None, None)
             if lookup and (lookup.fit == "parts" or lookup.stage_index == wanted >= 0):
                 return row
-        return rows[-1] if findings else rows[0]
+        return rows[0] if differing is None else rows[-1]
 
     def rows(
         self,

@@ -1,6 +1,6 @@
 """A trace to a Service. A connection may be sent to any of its endpoints, so each of them is checked."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import partial
 
 from msgspec.structs import replace
@@ -11,10 +11,10 @@ from ko_tui.backend.access.progress import counted
 from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.facts.services import not_an_endpoint
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import nics_by_port_binding, pods_of
 from ko_tui.backend.model.node_limit import NodeLimit
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.simulator import update_simulator
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.backend.network.services.endpoints import backend_pods
@@ -27,6 +27,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.reply import walk_reply
 from ko_tui.backend.paths.diagnosis.flow_notes import EndpointNote
 from ko_tui.backend.paths.diagnosis.service_faults import RequestedBackend
+from ko_tui.backend.paths.faults import Composed
 from ko_tui.backend.paths.hops import Hop, obstacle
 from ko_tui.backend.paths.trace.model import Leg, TracePlan
 from ko_tui.backend.paths.trace.plan import make_plan
@@ -35,10 +36,28 @@ from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.packet import host_of
-from ko_tui.texts.i18n import N_, tr
+from ko_tui.texts.i18n import N_
 
 CHECK_ONE_ENDPOINT = N_("To check one endpoint and its node, add --backend POD.")
 MAX_NODES = 30  # of the endpoints, whose state is read; each takes four execs
+
+
+class EndpointsNotTraced(Composed, frozen=True):
+    key = "endpoints_not_traced"
+    title = N_("OVN forwards it to one of {count} endpoints. The others could not be traced: {why}")
+    packet_effect = Effect.NOT_READ
+    count: int
+    why: str
+    advice: str
+
+
+class NodesNotChecked(Fault, frozen=True):
+    key = "nodes_not_checked"
+    title = N_("{count} nodes of the endpoints were not checked.")
+    advice = CHECK_ONE_ENDPOINT
+    packet_effect = Effect.NOT_READ
+    count: int
+    nodes: Collection[str]
 
 
 @trace_check
@@ -65,12 +84,9 @@ def _to_all(cluster: Cluster, first: Connection, cancel: Cancel | None) -> Conne
     except ExecCancelledError, RequestCancelledError:
         raise
     except KoError as error:
-        title = tr(
-            "OVN forwards it to one of {count} endpoints. The others could not be traced: {why}",
-            count=len(first.leg.service_endpoints),
-            why=error.what,
+        finding = Finding.of(
+            EndpointsNotTraced(len(first.leg.service_endpoints), error.what, error.next_step)
         )
-        finding = verdict_finding("endpoints_not_traced", Effect.NOT_READ, title, error.next_step)
         return first.depending_on(Hop.unread(Part.SERVICE, "", finding))
     ranks = {
         address: (not path.end.is_loss, path.end.passes, host_of(address) in first.plan.source.ips)
@@ -167,10 +183,7 @@ def _walk_all(
 
 def _unread_nodes(plan: TracePlan, nodes: NodeLimit) -> Iterator[Hop]:
     if nodes.left_out:
-        title = tr("{count} nodes of the endpoints were not checked.", count=len(nodes.left_out))
-        finding = verdict_finding(
-            "nodes_not_checked", Effect.NOT_READ, title, tr(CHECK_ONE_ENDPOINT), nodes=nodes.left_out
-        )
+        finding = Finding.of(NodesNotChecked(len(nodes.left_out), nodes.left_out))
         yield Hop.unread(Part.NODE, plan.service.key, finding)
 
 

@@ -4,8 +4,6 @@ import json
 from collections.abc import Sequence
 from contextlib import suppress
 
-from msgspec.structs import replace
-
 from ko_tui.backend.access.cluster.endpoints import NODE_PORT
 from ko_tui.backend.access.kinds.nodes import Node
 from ko_tui.backend.access.kinds.pods import NetworkAttachmentDefinition, Pod
@@ -15,7 +13,6 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.model.vms.guest import read_guest
 from ko_tui.backend.network.subnets.refusals.subject import find_named
@@ -23,6 +20,7 @@ from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.diagnosis.deciding_route import rerouting_policy, route_name
 from ko_tui.backend.paths.diagnosis.field_to_change import origin_of_stage
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket, chosen_hop
+from ko_tui.backend.paths.faults import PathSetting
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.addresses import in_networks
@@ -62,8 +60,7 @@ def path_settings(model: Model, connection: Connection) -> list[Finding]:
         *rules,
         *(read_or("", _exit, model, leg) for leg in legs if not path.end.is_loss),
     ]
-    notes = (info_note("path.setting", text) for text in dict.fromkeys(texts) if text)
-    return [replace(note, cause=rules.get(note.title)) for note in notes]
+    return [Finding.of(PathSetting(text, rules.get(text))) for text in dict.fromkeys(texts) if text]
 
 
 def _router_rules(model: Model, leg: Leg) -> list[tuple[str, ObjectRef]]:

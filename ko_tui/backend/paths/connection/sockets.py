@@ -16,7 +16,7 @@ def accept(kernel: Kernel, packet: KernelPacket, destination: Endpoint) -> str:
     """Return what takes a request that was sent to ``destination``. Raises PathEnds and UnreadError."""
     if packet.protocol == "icmp":
         if kernel.stack.ignores_pings():
-            raise faults.IGNORES_PINGS.at(kernel.place, setting=IGNORE_PINGS[packet.family])
+            raise faults.IgnoresPings(kernel.place, IGNORE_PINGS[packet.family]).end()
         return tr("replies to pings")
     if packet.protocol == "sctp":
         raise UnreadError(tr("SCTP sockets are not listed."))
@@ -29,25 +29,19 @@ def accept(kernel: Kernel, packet: KernelPacket, destination: Endpoint) -> str:
     for socket in on_port:
         if socket.accepts(packet.destination, device):
             if socket.is_full:
-                raise faults.FULL_BACKLOG.at(kernel.place, port=port)
+                raise faults.FullBacklog(kernel.place, port).end()
             return tr("listens on {address}", address=with_port(socket.address, socket.port))
     if on_port:
         bound = ", ".join(
             dict.fromkeys(f"{socket.address}%{socket.device}".rstrip("%") for socket in on_port)
         )
-        raise faults.OTHER_ADDRESS.at(kernel.place, port=port, bound=bound, address=packet.destination)
+        raise faults.OtherListener(kernel.place, port, bound, packet.destination).end()
     reachable = (socket for socket in listeners if socket.accepts(packet.destination, device))
     nearest = sorted(reachable, key=lambda socket: (abs(socket.port - packet.port), socket.protocol))
     others = list(dict.fromkeys(f"{socket.protocol.upper()} {socket.port}" for socket in nearest))
     named = ", ".join(others[:MAX_NAMED]) + (", …" if others[MAX_NAMED:] else "")
-    fault = faults.WRONG_TARGET_PORT if destination.kind == "service" and others else faults.NO_LISTENER
-    raise fault.at(
-        kernel.place,
-        port=port,
-        others=named or tr("none"),
-        namespace=destination.namespace,
-        name=destination.name,
-    )
+    fault = faults.WrongTargetPort if destination.kind == "service" and others else faults.NoListener
+    raise fault(kernel.place, port, named or tr("none"), destination.namespace, destination.name).end()
 
 
 def _device_for_sockets(kernel: Kernel, packet: KernelPacket) -> str:

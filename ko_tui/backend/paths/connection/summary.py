@@ -4,9 +4,10 @@ from collections.abc import Mapping
 from typing import Any
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import astuple, replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.fault import Category, Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem, is_up_to_guest
 from ko_tui.backend.model.outcome import Outcome
@@ -15,36 +16,37 @@ from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.judge import path_outcome, unsent_outcome
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.backend.paths.diagnosis.doubts import UnconfirmedDrop
+from ko_tui.backend.paths.connection.record import PartUnread
+from ko_tui.backend.paths.connection.reply import ReplyNotTraced
+from ko_tui.backend.paths.connection.unsent import NotTraced, unsent_fault
+from ko_tui.backend.paths.diagnosis.doubts import UnconfirmedDrop, UndefinedPath
+from ko_tui.backend.paths.diagnosis.exit_rules import LeavesOvn
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
-from ko_tui.backend.paths.faults import PathUnread, PhysicalRoute
+from ko_tui.backend.paths.diagnosis.route_rules import UnownedNextHop
+from ko_tui.backend.paths.faults import FlowEnd, PathUnread, PhysicalRoute, flow_reason, place_of
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest
 from ko_tui.errors import KoError
-from ko_tui.ovn.effects import Effect
+from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import N_, join, tr
 
 NO_REQUEST = TraceRequest(EVERY_SOURCE, "")
-NOT_TRACED = "not_traced"  # the key for an error that is not a verdict
-LIKE_SAMPLE = (
-    "like_sample"  # the key for a connection of which only similar ones were followed, and none works
-)
-_UNREAD_REASONS = (
-    PathUnread.key,
-    UnconfirmedDrop.key,
-    "reply_not_traced",
-    "unowned_address",
-    "undefined_path",
-)
+
+
+class LikeSample(Fault, frozen=True):
+    """Only similar connections were followed, and none of them works."""
+
+    key = "like_sample"
+    title: str
 
 
 class ConnectionSummary(Struct, frozen=True):
     """The ``outcome`` that the judge has given a connection, without its hops. Sources that are alike share one."""
 
     outcome: Outcome
-    reason: str = ""  # the key of the deciding finding
+    fault: Fault | None = None  # that decides; its fields may name the ends of a similar connection
     why: str = ""
     fix: str = ""
     cause: ObjectRef | None = None
@@ -58,6 +60,37 @@ class ConnectionSummary(Struct, frozen=True):
     missed: tuple[str, ...] = ()  # those of them that do not respond
     suspects: tuple[Endpoint, ...] = ()  # the ends that may be at fault, the most likely first
     problem: Problem | None = None  # what the checks have found as the cause
+
+    def __eq__(self, other: object) -> bool:
+        """Compare the faults only by their category."""
+        if not isinstance(other, ConnectionSummary) or self.category != other.category:
+            return False
+        return astuple(replace(self, fault=other.fault)) == astuple(other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return hash((self.outcome, self.why, self.request))
+
+    @property
+    def key(self) -> str:
+        """The key of its fault, for output; "" without one."""
+        return self.fault.key if self.fault else ""  # type: ignore[for-output]
+
+    @property
+    def category(self) -> Category | None:
+        """A value by which summaries with the same kind of fault are grouped."""
+        return self.fault.category if self.fault else None
+
+    @property
+    def flow_reason(self) -> Reason:
+        """Why the logical flows end it, if they decide."""
+        return self.fault.reason if isinstance(self.fault, FlowEnd) else Reason.NONE
+
+    def is_like(self, *kinds: type[Fault]) -> bool:
+        """See :meth:`Fault.is_like`."""
+        return self.fault is not None and self.fault.is_like(*kinds)
 
     @property
     def works(self) -> bool | None:
@@ -118,14 +151,13 @@ def like_sample(request: TraceRequest, sample: ConnectionSummary) -> ConnectionS
         else N_("A similar connection from {pod} was not checked: {why}")
     )
     why = tr(text, why=sample.why, pod=sample.request.source)
-    return ConnectionSummary(Outcome.NOT_CHECKED, LIKE_SAMPLE, why, request=request, is_unread=True)
+    return ConnectionSummary(Outcome.NOT_CHECKED, LikeSample(why), why, request=request, is_unread=True)
 
 
 def summarize_error(error: KoError) -> ConnectionSummary:
     """Return the summary of a connection that could not be planned or traced."""
-    return ConnectionSummary(
-        unsent_outcome(error), error.reason or NOT_TRACED, error.what, is_unread=not error.reason
-    )
+    fault = unsent_fault(error)
+    return ConnectionSummary(unsent_outcome(error), fault, error.what, is_unread=isinstance(fault, NotTraced))
 
 
 def summarize_path(path: Path) -> ConnectionSummary:
@@ -135,11 +167,13 @@ def summarize_path(path: Path) -> ConnectionSummary:
     diagnosis = Diagnosis(path.end)
     finding = diagnosis.deciding
     why = finding.title
-    if finding.key == "leaves":  # the same words for all sources, so that they can be listed together
-        why = tr("The path outside OVN to {address} was not checked.", address=finding.facts["address"])
+    if isinstance(
+        finding.fault, LeavesOvn
+    ):  # the same words for all sources, so that they can be listed together
+        why = tr("The path outside OVN to {address} was not checked.", address=finding.fault.address)
     return ConnectionSummary(
         path_outcome(path),
-        finding.key,
+        finding.fault,
         why,
         cause=finding.cause if diagnosis.is_by_flows else None,
         is_partial=path.end.effect is Effect.STOPS_SOME,
@@ -172,7 +206,7 @@ def summarize_connection(request: TraceRequest, result: Connection | KoError) ->
     verdict = diagnosis.of_packet
     return ConnectionSummary(
         result.outcome,
-        verdict.key,
+        verdict.fault,
         _describe(result, verdict),
         next((step.text for step in diagnosis.next_steps), ""),
         diagnosis.cause_object or verdict.cause,
@@ -180,17 +214,19 @@ def summarize_connection(request: TraceRequest, result: Connection | KoError) ->
         is_partial=diagnosis.verdict is Effect.STOPS_SOME,
         is_unread=_is_unread(diagnosis.hop),
         is_whole=result.is_whole,
-        place=verdict.facts.get("place", ""),
+        place=diagnosis.hop.place if diagnosis.hop.part in (Part.PROBE, Part.CAPTURE) else place_of(verdict),
     )
 
 
 def _is_unread(hop: Hop) -> bool:
     """Return whether a hop leaves the outcome open, although its part can be read in a healthy cluster."""
     finding = Diagnosis(hop).deciding
-    if hop.passes or hop.is_loss or finding.key == PhysicalRoute.key or finding.facts.get("is_not_saved"):
+    is_not_saved = isinstance(finding.fault, PartUnread) and finding.fault.is_not_saved
+    if hop.passes or hop.is_loss or is_not_saved or isinstance(finding.fault, PhysicalRoute):
         return False
     is_fault = is_of_problem(finding) and not is_up_to_guest(finding)
-    return is_fault or bool(hop.text) or finding.key in _UNREAD_REASONS
+    unread = PathUnread, UnconfirmedDrop, ReplyNotTraced, UnownedNextHop, UndefinedPath
+    return is_fault or bool(hop.text) or finding.fault.is_like(*unread)
 
 
 def _describe(result: Connection, verdict: Finding) -> str:
@@ -206,6 +242,6 @@ def _describe(result: Connection, verdict: Finding) -> str:
         return join(" ", (result.headline, cause.title))
     return (
         cause.title
-        if title in cause.title or verdict.key == Reason.MISROUTED
+        if title in cause.title or flow_reason(verdict) is Reason.MISROUTED
         else join(" ", (title, cause.title))
     )

@@ -12,13 +12,13 @@ from ko_tui.backend.access.cluster.tool_errors import require_success
 from ko_tui.backend.model.doubts import may_differ_from_nodes
 from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.stack import Stack
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem, unread_finding
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.pinger import tunnel_ping
 from ko_tui.backend.paths.connection.devices import Direction, pass_device
-from ko_tui.backend.paths.connection.faults import AFTER_SYN
+from ko_tui.backend.paths.connection.faults import AFTER_SYN, TunnelBridge, TunnelNeighbour
 from ko_tui.backend.paths.connection.legs import ack_plan, delivered_packet, packet_with
 from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting, reading
 from ko_tui.backend.paths.connection.tunnels import (
@@ -29,11 +29,11 @@ from ko_tui.backend.paths.connection.tunnels import (
 )
 from ko_tui.backend.paths.connection.walk import Diversion, Walk
 from ko_tui.backend.paths.diagnosis.doubts import UnconfirmedDrop
-from ko_tui.backend.paths.faults import PathUnread
-from ko_tui.backend.paths.hops import Hop, obstacle
+from ko_tui.backend.paths.faults import Loss, PathUnread
+from ko_tui.backend.paths.hops import AfterSyn, Hop, obstacle
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.ofproto import may_take_equal_flow, trace_datapath
-from ko_tui.backend.paths.trace.ofproto_model import NODE_DIFFERS, DatapathTrace
+from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, NodeDiffers, NodeVerdict
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, end_of, is_foreign, read_lookups
 from ko_tui.backend.paths.trace.outdated import why_outdated
 from ko_tui.backend.paths.trace.recorded import may_skip_unsaved
@@ -54,17 +54,40 @@ _SAME_PORT = "learned port is input port"  # why the action NORMAL drops a packe
 _DEPENDS_ON_FLAGS = regex(r"(?m)^Megaflow: .*tcp_flags")
 
 
+class PartlyRead(PathUnread, frozen=True):
+    title = N_("The path was only partly read.")
+
+
+class DiffersByProblem(NodeVerdict, frozen=True, kw_only=True):
+    """A ``problem`` of the node, whose key it has, explains why its OpenFlow differs."""
+
+    not_in_facts = ("problem",)
+    problem: Fault
+
+    @property
+    def key(self) -> str:
+        return self.problem.key  # type: ignore[for-output]
+
+
+class BridgeDrops(Loss, frozen=True):
+    key = "bridge_drops"
+    title = N_(
+        "Bridge {bridge} of {node} drops the packet: it has learned the destination {mac} from OVN itself."
+    )
+    advice = N_(
+        "The MAC address may be that of a deleted router. List the bridge's entries: ko-tui appctl {node} fdb/show "
+        "{bridge}"
+    )
+    node: str
+    bridge: str
+    mac: str
+
+
 def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> Sequence[Walk]:
     """Return the walks with what the nodes do with their packets. The traces on a node share their execs."""
     if may_differ_from_nodes(cluster):  # a current flow would look as if it had been added by hand
         for walk in walks:
-            walk.record.request.append(
-                Hop.unread(
-                    Part.OPENFLOW,
-                    "",
-                    verdict_finding(PathUnread.key, Effect.NOT_READ, tr("The path was only partly read.")),
-                )
-            )
+            walk.record.request.append(Hop.unread(Part.OPENFLOW, "", Finding.of(PartlyRead())))
         return walks
     legs = [leg for walk in walks for leg in _traceable(walk)]
     traces = [cache(partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0)) for leg in legs]
@@ -261,7 +284,11 @@ def _ends_on_first_node(walk: Walk, record: PathRecord) -> bool:
     request = walk.legs.last_request
     if request is None or record.is_reply or record.finding is None:
         return False
-    return record.finding.facts.get("node") == request.plan.source.node
+    fault = record.finding.fault
+    return (
+        isinstance(fault, NodeVerdict | BridgeDrops | TunnelNeighbour | TunnelBridge)
+        and fault.node == request.plan.source.node
+    )
 
 
 def _pass_nodes(leg: Leg, trace: DatapathTrace | KoError, record: PathRecord) -> DatapathTrace:
@@ -319,7 +346,7 @@ def _check_ack(leg: Leg) -> None:
     """Look only for foreign flows. The logical ones depend on conntrack, and the simulator has passed them."""
     trace = trace_datapath(leg.model.cluster, leg, seconds=SECONDS)
     if any(is_foreign(lookup) and "tcp_flags" in lookup.rule.match for lookup in trace.passes[-1].lookups):
-        with noting(tr(AFTER_SYN), is_after_syn=True):
+        with noting(tr(AFTER_SYN), AfterSyn()):
             _check_end(leg, trace)
 
 
@@ -374,32 +401,14 @@ def _difference(leg: Leg, trace: DatapathTrace, ends: str) -> Finding:
     if last.end == "dropped" and any(map(is_foreign, last.lookups[-1:])):
         title = tr("Dropped on {node} by an OpenFlow flow that OVN did not create.", node=last.node)
     elif any(_SAME_PORT in line for lookup in last.lookups[-1:] for line in lookup.rule.lines):
-        return _returned_to_sender(leg, last.node, last.lookups[-1].bridge)
+        mac = leg.traced.last_packet.get("eth.dst", "")
+        return Finding.of(BridgeDrops(last.node, last.lookups[-1].bridge, mac))
     known = leg.end.statement
     if not detail and is_of_problem(known) and known.object == last.node:
         title = join(" ", (known.title, title))
-        return verdict_finding(known.key, verdict, title, known.next_step, node=last.node)
+        return Finding.of(DiffersByProblem(last.node, verdict, title, known.next_step, problem=known.fault))
     details = [detail] if detail else [finding.evidence for finding in trace.findings[-1:]]
-    return verdict_finding(
-        NODE_DIFFERS, verdict, join(" ", (title, *details)), _advice(trace), node=last.node
-    )
-
-
-def _returned_to_sender(leg: Leg, node: str, name: str) -> Finding:
-    mac = leg.traced.last_packet.get("eth.dst", "")
-    title = tr(
-        "Bridge {bridge} of {node} drops the packet: it has learned the destination {mac} from OVN itself.",
-        bridge=name,
-        node=node,
-        mac=mac,
-    )
-    advice = tr(
-        "The MAC address may be that of a deleted router. List the bridge's entries: ko-tui appctl {node} fdb/show "
-        "{bridge}",
-        node=node,
-        bridge=name,
-    )
-    return verdict_finding("bridge_drops", Effect.STOPS, title, advice, node=node, mac=mac)
+    return Finding.of(NodeDiffers(last.node, verdict, join(" ", (title, *details)), _advice(trace)))
 
 
 def _advice(trace: DatapathTrace) -> str:

@@ -9,12 +9,11 @@ from ko_tui.backend.access.source import Cancel, ExecCancelledError, RequestCanc
 from ko_tui.backend.model.crashes import collecting_crashes
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.packet_findings import verdict_finding
 from ko_tui.backend.paths.connection.crashed_checks import crash_hops, trace_check
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.logical_walk import walk_neighbours, walk_request
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.backend.paths.connection.reply import ignored_reply, reply_request, walk_reply
+from ko_tui.backend.paths.connection.reply import ReplyNotTraced, ignored_reply, reply_request, walk_reply
 from ko_tui.backend.paths.connection.service import walk_endpoints
 from ko_tui.backend.paths.diagnosis.traced_packet import NO_OBSERVATIONS
 from ko_tui.backend.paths.hops import Hop
@@ -24,11 +23,10 @@ from ko_tui.backend.paths.trace.recorded import has_whole_path
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.run import trace_leg
 from ko_tui.errors import KoError
-from ko_tui.ovn.effects import Effect, Part
+from ko_tui.ovn.effects import Part
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.verdict import Verdict
-from ko_tui.texts.i18n import tr
 
 
 def trace_request(cluster: Cluster, request: TraceRequest, *, cancel: Cancel | None = None) -> Connection:
@@ -86,6 +84,5 @@ def trace_reply(
     except ExecCancelledError, RequestCancelledError:
         raise
     except KoError as error:
-        title = tr("The reply could not be traced: {why}", why=error.what)
-        finding = verdict_finding("reply_not_traced", Effect.NOT_READ, title, error.next_step)
+        finding = Finding.of(ReplyNotTraced(error.what, error.next_step))
         return result.showing(replace(result.path, reply=(Hop.unread(Part.REPLY, "", finding),)))

@@ -19,7 +19,6 @@ from ko_tui.backend.model.facts.traffic import (
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
-from ko_tui.backend.model.packet_findings import info_note, verdict_finding, warning_note
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.crashed_checks import trace_check
@@ -38,14 +37,29 @@ from ko_tui.backend.paths.connection.host_reads import receivers_of
 from ko_tui.backend.paths.connection.judge import outlasts_handshake, predicted_hop
 from ko_tui.backend.paths.connection.legs import delivered_packet
 from ko_tui.backend.paths.connection.model import Connection
-from ko_tui.backend.paths.hops import Hop, NextStep
+from ko_tui.backend.paths.connection.traffic_faults import (
+    FAILED_CONNECTIONS,
+    ClientStopped,
+    ClosedNormally,
+    ConnectionWorked,
+    FailedBackends,
+    FailingTraffic,
+    MayHaveEnded,
+    NoCause,
+    OtherFamilyFails,
+    ReachedSomeEndpoints,
+    ReachedUnknownEndpoint,
+    ResetAfterHandshake,
+    TrafficUnread,
+    WorkedEarlier,
+)
+from ko_tui.backend.paths.hops import AfterSyn, Hop, NextStep
 from ko_tui.backend.paths.trace.model import TracePlan
 from ko_tui.backend.paths.trace.neighbour import UnresolvedNextHop
 from ko_tui.ovn.effects import Basis, Effect, Part
 from ko_tui.ovn.packet import Protocol, host_of, split_port, with_port
 from ko_tui.texts.i18n import N_, tr
 
-NO_CAUSE = "traffic.no_cause"
 MAX_SERVERS = 3  # endpoints of a Service whose sockets are read; of a larger one, only the client's are
 MAX_WAIT_SECONDS = 5  # for the next connection of a client that contradicts the trace
 MAX_CONFIRM_SECONDS = 3  # for that of a client that agrees with it, which only turns Allowed into Delivered
@@ -103,7 +117,9 @@ def with_traffic(
     needs_delivered = own is None  # with it, the caller lists only failures
     own = own or outgoing_traffic(model, plan.client, plan.dialled)
     seen, unread = _seen(model, result, own)
-    result = result.noting(*(_unread_note(plan, error.what) for error in unread[:1]))
+    result = result.noting(
+        *(Finding.of(TrafficUnread(plan.client.display_key, error.what)) for error in unread[:1])
+    )
     is_balanced = not (plan.proxied or result.leg.observed.gateway)
     if failure := find_failure(seen, result.leg.service_endpoints if is_balanced else ()):
         return replace(result, traffic=_failure_hop(result, failure, seen))
@@ -139,8 +155,7 @@ def _with_successes(
         doubtful = {address for address, path in result.endpoints.items() if not path.end.passes}
         if new and (len(doubtful) == len(result.paths) or doubtful <= {each.backend for each in new}):
             return replace(result, traffic=_success_hop(result, new))
-        text = tr("A connection worked {age} s ago, perhaps before the cause arose.", age=successes[0].age)
-        return result.noting(info_note("traffic.earlier", text))
+        return result.noting(Finding.of(WorkedEarlier(successes[0].age)))
     if not _cover_endpoints(result, successes):
         return result.noting(_some_endpoints_note(result, successes))
     if result.plan.packet.protocol is Protocol.UDP:  # its entry shows one request and the reply
@@ -151,11 +166,7 @@ def _with_successes(
     new = _next_successes(model, result, own, successes, longest, cancel)
     if new and _cover_endpoints(result, new):
         return replace(result, traffic=_success_hop(result, new))
-    text = tr(
-        "A connection was closed normally {age} s ago. It may have been opened long before.",
-        age=successes[0].age,
-    )
-    return result.noting(info_note("traffic.closed", text))
+    return result.noting(Finding.of(ClosedNormally(successes[0].age)))
 
 
 def _cover_endpoints(result: Connection, successes: Iterable[SeenConnection]) -> bool:
@@ -165,19 +176,8 @@ def _cover_endpoints(result: Connection, successes: Iterable[SeenConnection]) ->
 def _doubt_about(successes: Sequence[SeenConnection], seen: Sequence[SeenConnection]) -> Finding | None:
     """Return a note if other connections may be failing in a way that looks the same as a healthy one."""
     if resets := [each for each in in_state(seen, State.RESET) if each.age <= RECENT_SECONDS]:
-        text = tr(
-            "A connection was reset after its handshake, {age} s ago. Health checks do that, and so do clients that "
-            "give up.",
-            age=resets[0].age,
-        )
-        return info_note("traffic.reset", text)
-    if has_stopped(successes):
-        text = tr(
-            "The last connection worked {age} s ago. Since then, the client has paused, or has no free source port.",
-            age=successes[0].age,
-        )
-        return info_note("traffic.stopped", text)
-    return None
+        return Finding.of(ResetAfterHandshake(resets[0].age))
+    return Finding.of(ClientStopped(successes[0].age)) if has_stopped(successes) else None
 
 
 def _has_traffic(plan: TracePlan) -> bool:
@@ -283,15 +283,9 @@ def _next_successes(
 
 def _some_endpoints_note(result: Connection, successes: Sequence[SeenConnection]) -> Finding:
     reached = result.endpoints.keys() & {each.backend for each in successes}
-    text = (
-        N_(
-            "Connections have reached {endpoints}, the last {age} s ago. None was seen to the other endpoints."
-        )
-        if reached
-        else N_("A connection worked {age} s ago, but it is not known to which endpoint.")
-    )
-    return info_note(
-        "traffic.some_endpoints", tr(text, age=successes[0].age, endpoints=_names(result, reached))
+    age = successes[0].age
+    return Finding.of(
+        ReachedSomeEndpoints(age, _names(result, reached)) if reached else ReachedUnknownEndpoint(age)
     )
 
 
@@ -309,26 +303,19 @@ def in_other_family(result: Connection, own: Traffic) -> list[SeenConnection]:
 def _other_family_notes(result: Connection, own: Traffic) -> Iterator[Finding]:
     if failure := find_failure(in_other_family(result, own)):
         title = _failure_title(result.plan, failure.connections[0].target, failure)
-        yield warning_note("traffic.other_family", title)
+        yield Finding.of(OtherFamilyFails(title))
 
 
 def _failure_title(plan: TracePlan, target: str, failure: Failure) -> str:
-    source = plan.client.display_key
-    return tr("From {source} to {target}, {text}.", source=source, target=target, text=failure.text)
+    return tr(FAILED_CONNECTIONS, source=plan.client.display_key, target=target, text=failure.text)
 
 
 def _success_hop(result: Connection, successes: Sequence[SeenConnection]) -> Hop:
     client = result.plan.client.display_key
     age = successes[0].age
-    title = tr(
-        "A connection from {source} to {target} worked {age} s ago.",
-        source=client,
-        target=result.plan.dialled,
-        age=age,
-    )
-    text = tr("a connection worked {age} s ago", age=age)
+    finding = Finding.of(ConnectionWorked(client, result.plan.dialled, age))
     return Hop.of(
-        Part.TRAFFIC, client, verdict_finding("delivered", Effect.PASSES, title), text, Basis.OBSERVED
+        Part.TRAFFIC, client, finding, tr("a connection worked {age} s ago", age=age), Basis.OBSERVED
     )
 
 
@@ -346,14 +333,11 @@ def _failure_hop(result: Connection, failure: Failure, seen: Sequence[SeenConnec
         protocol=str(plan.packet.protocol),
         port=plan.dialled.rpartition(":")[2],
     )
-    finding = verdict_finding(
-        f"traffic.{failure.state.name.lower()}",
-        failure.effect,
-        title,
-        advice,
-        count=len(failure.connections),
-        age=failure.connections[0].age,
-        is_after_syn=failure.state not in (State.UNANSWERED, State.REFUSED),
+    finding = Finding.of(
+        FailingTraffic(
+            failure.state, failure.effect, title, advice, len(failure.connections), failure.connections[0].age
+        ),
+        AfterSyn(failure.state not in (State.UNANSWERED, State.REFUSED)),
     )
     hop = Hop.of(Part.TRAFFIC, client, finding, failure.text, Basis.OBSERVED)
     predicted = predicted_hop(result)
@@ -363,10 +347,10 @@ def _failure_hop(result: Connection, failure: Failure, seen: Sequence[SeenConnec
         return replace(hop, causes=(*likely, *causes), next_steps=(*predicted.next_steps, *hop.next_steps))
     if failure.state in (State.UNACCEPTED, State.STREAMING):
         return replace(hop, causes=causes)
-    text = tr("The cause was not found in the rules, routes and devices of the path.")
-    if failure.effect is Effect.MAY_STOP and in_state(seen, State.OPEN, State.WAITING):
-        text = tr("Another connection is open. If it is newer than these attempts, the fault has ended.")
-    unknown = result.diagnosis.find(UnresolvedNextHop) or info_note(NO_CAUSE, text)
+    may_have_ended = failure.effect is Effect.MAY_STOP and in_state(seen, State.OPEN, State.WAITING)
+    unknown = result.diagnosis.find(UnresolvedNextHop) or Finding.of(
+        MayHaveEnded() if may_have_ended else NoCause()
+    )
     again = NextStep(tr("A repair shows only after the next attempt. To make one, use --probe."))
     steps = (*hop.next_steps, again) if result.offers_probe and hop.is_loss else hop.next_steps
     return replace(hop, causes=(*causes, unknown), next_steps=steps)
@@ -385,9 +369,7 @@ def _backend_causes(result: Connection, failure: Failure) -> Iterator[Finding]:
     else:
         text = N_("They go to {endpoints}, which OVN no longer selects.")
         backends -= endpoints
-    yield info_note(
-        "traffic.backends", tr(text, endpoints=_names(result, backends)), endpoints=sorted(backends)
-    )
+    yield Finding.of(FailedBackends(tr(text, endpoints=_names(result, backends)), sorted(backends)))
 
 
 def _names(result: Connection, backends: Iterable[str]) -> str:
@@ -398,10 +380,3 @@ def _names(result: Connection, backends: Iterable[str]) -> str:
             for each in sorted(backends)
         }
     )
-
-
-def _unread_note(plan: TracePlan, why: str) -> Finding:
-    text = tr(
-        "The recent connections of {source} were not all read. {why}", source=plan.client.display_key, why=why
-    )
-    return info_note("traffic.unread", text)

@@ -18,7 +18,6 @@ from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.kernel import Kernel, Routed
 from ko_tui.backend.paths.connection.record import PathRecord
 from ko_tui.backend.paths.trace.ofproto_passes import describe_culprit, read_lookups
-from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.linux.packet import KernelPacket
 from ko_tui.ovn.output.ofproto_trace import parse
 from ko_tui.ovn.output.sent_packets import OuterHeader
@@ -61,9 +60,7 @@ def pass_tunnel(model: Model, header: OuterHeader, sender: str, receiver: str, r
         routed = near.send(packet)
         packet = routed.packet
         if routed.is_local or switch_ports(model.cluster, receiver).tunnel_from(packet.source) is None:
-            raise faults.WRONG_ROUTE.at(
-                near.place, address=header.dst, route=routed.route.description, family=packet.family
-            )
+            raise faults.WrongRoute(near.place, header.dst, routed.route.description, packet.family).end()
         check_neighbour(near, routed, far)
     elif header.mac:
         _check_outer_mac(near, packet, header.mac, far)
@@ -80,9 +77,7 @@ def _check_outer_mac(kernel: Kernel, packet: KernelPacket, mac: str, peer: Kerne
     owner = next((link for link in peer.stack.links() if address in link.addresses), None)
     known = {kernel.stack.neighbour(address, route.device).mac, *(link.mac for link in peer.stack.links())}
     if owner and not route.gateway and mac not in known:
-        raise faults.TUNNEL_NEIGHBOUR.at(
-            kernel.place, node=kernel.stack.node, address=address, mac=mac, expected=owner.mac
-        )
+        raise faults.TunnelNeighbour(kernel.place, kernel.stack.node, address, mac, owner.mac).end()
 
 
 def read_tunnel_bridge(model: Model, node: str) -> None:
@@ -116,9 +111,9 @@ def _pass_bridge(kernel: Kernel, packet: KernelPacket) -> None:
     argv = ("ovs-appctl", "--timeout=5", "ofproto/trace", link.name, frame.openflow(min(ports, default=1)))
     output = require_success(cluster.run(cluster.ovs(stack.node), argv, timeout=TIMEOUT)).stdout
     if "tnl_pop" not in output:
-        raise faults.TUNNEL_BRIDGE.at(
-            kernel.place, node=stack.node, bridge=link.name, why=describe_culprit(read_lookups(parse(output)))
-        )
+        raise faults.TunnelBridge(
+            kernel.place, stack.node, link.name, describe_culprit(read_lookups(parse(output)))
+        ).end()
 
 
 def check_neighbour(kernel: Kernel, routed: Routed, peer: Kernel | None) -> None:
@@ -128,9 +123,10 @@ def check_neighbour(kernel: Kernel, routed: Routed, peer: Kernel | None) -> None
     devices = peer.stack.links() if peer else ()
     owner = next((link for link in devices if hop in link.addresses), None)
     if entry.is_unreachable:  # the entry outlasts the failure
-        fault = faults.SILENT_HOP._replace(verdict=Effect.MAY_STOP)
-        raise fault.at(kernel.place, address=hop, route=routed.route.description, family=routed.packet.family)
+        raise faults.PossiblySilentHop(
+            kernel.place, hop, routed.route.description, routed.packet.family
+        ).end()
     if (
         owner and entry.is_static and entry.mac not in {"", *(link.mac for link in devices)}
     ):  # proxy ARP is common
-        raise faults.WRONG_NEIGHBOUR.at(kernel.place, address=hop, mac=entry.mac, expected=owner.mac)
+        raise faults.WrongNeighbour(kernel.place, hop, entry.mac, owner.mac).end()

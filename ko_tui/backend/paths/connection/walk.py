@@ -20,7 +20,7 @@ from ko_tui.backend.paths.connection.record import PathEnds, PathRecord, noting,
 from ko_tui.backend.paths.connection.reentry import is_diverted, is_for_cluster
 from ko_tui.backend.paths.connection.sockets import accept
 from ko_tui.backend.paths.connection.tunnels import check_neighbour
-from ko_tui.backend.paths.hops import Hop, physical_route, unread_gateway
+from ko_tui.backend.paths.hops import AfterSyn, Hop, physical_route, unread_gateway
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.recorded import may_skip_unsaved
 from ko_tui.errors import KoError
@@ -79,10 +79,10 @@ class Walk:
             self.record.is_reply = True
             receiver, reply = self._carry(*self._reply(server, request.reply()))
             if receiver is not client or reply.origin != self._request.target:
-                raise faults.WRONG_REPLY.at(receiver.name, source=reply.origin, expected=self._request.target)
+                raise faults.WrongReply(receiver.name, reply.origin, self._request.target).end()
             self.record.reply.append(Hop(Part.SOCKET, client.name))
             self.record.is_reply = False
-            with noting(tr(faults.AFTER_SYN), is_after_syn=True):
+            with noting(tr(faults.AFTER_SYN), AfterSyn()):
                 self._hosts.pass_ack()
                 self.legs.pass_ack()
         if not self.record.finding:
@@ -149,7 +149,7 @@ class Walk:
                     self._check_owner(host, routed)
                     return host, routed.packet
                 host, routed = self._through_ovn(host, nic, routed) if nic else self._by_network(host, routed)
-        raise _by_route(faults.WRONG_ROUTE, host, routed)
+        raise _by_route(faults.WrongRoute, host, routed)
 
     def _check_owner(self, host: Host, routed: Routed) -> None:
         """End the path of a packet for one end of the connection that stays in another host."""
@@ -157,7 +157,7 @@ class Walk:
         end = self._plan.client if routed.packet.is_reply else self._plan.destination
         is_own = any(address in nic.ips for nic in host.nics)
         if end.lsp and address in end.ips and not is_own:
-            raise faults.OWN_ADDRESS.at(host.name, address=address, device=routed.route.device)
+            raise faults.OwnAddress(host.name, address, routed.route.device).end()
 
     def _through_ovn(self, host: Host, nic: Endpoint, routed: Routed) -> tuple[Host, Routed]:
         if not routed.packet.is_reply:
@@ -204,7 +204,7 @@ class Walk:
     def _by_network(self, host: Host, routed: Routed) -> tuple[Host, Routed]:
         """Follow a packet that leaves by a device outside of OVN, to another node."""
         if host.kernel is None or not (host.is_node or host.name in self._gateways):
-            raise _by_route(faults.UNKNOWN_ROUTE, host, routed)
+            raise _by_route(faults.UnknownRoute, host, routed)
         for address in dict.fromkeys((routed.next_hop, routed.packet.destination)):
             if node := node_with_address(self._model.cluster, address):
                 peer = self._hosts.of(node)
@@ -219,7 +219,7 @@ class Walk:
         if not host.kernel.stack.is_local(source):
             leg = self.legs.last_request
             if leg and source != delivered_packet(leg).source:
-                raise faults.FOREIGN_SOURCE.at(host.name, address=source)
+                raise faults.ForeignSource(host.name, source).end()
             raise PathEnds  # the reply may return by another node
         self.exit = host
         return outside
@@ -236,14 +236,12 @@ def _check_ttl(host: Host, leg: Leg) -> None:
     if host.kernel and not host.is_node and leg.plan.packet.family == 4:
         ttl = host.kernel.stack.default_ttl()
         if ttl <= DEFAULT_TTL - int(leg.traced.last_packet.get("ip.ttl", DEFAULT_TTL)):
-            raise faults.LOW_TTL.at(host.name, ttl=ttl)
+            raise faults.LowTtl(host.name, ttl).end()
 
 
-def _by_route(fault: faults.Fault, host: Host, routed: Routed) -> PathEnds:
+def _by_route(fault: type[faults.RouteFault], host: Host, routed: Routed) -> PathEnds:
     packet = routed.packet
-    return fault.at(
-        host.name, address=packet.destination, route=routed.route.description, family=packet.family
-    )
+    return fault(host.name, packet.destination, routed.route.description, packet.family).end()
 
 
 def _first_packet(predicted: Leg, record: PathRecord) -> KernelPacket:

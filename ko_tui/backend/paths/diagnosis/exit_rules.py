@@ -16,7 +16,7 @@ from ko_tui.backend.paths.diagnosis.endpoint_rules import is_on_physical_network
 from ko_tui.backend.paths.diagnosis.node_rules import too_many_recirculations
 from ko_tui.backend.paths.diagnosis.subject_rules import end_finding
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
-from ko_tui.backend.paths.faults import Exit, PossibleLoss
+from ko_tui.backend.paths.faults import AtPlace, Exit, PossibleLoss
 from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.texts.i18n import N_, join, tr
@@ -190,10 +190,9 @@ def _is_hidden(subnet: Subnet) -> bool:
     return subnet.spec.nat_outgoing and not subnet.spec.vlan and not subnet.ovn_annotation("bgp")
 
 
-class LeavesOvn(Exit, frozen=True):
+class LeavesOvn(Exit, AtPlace, frozen=True):
     key = "leaves"
     title = N_("The packet leaves OVN at {place} for {address}.")
-    place: str
     address: str
     port: str
 

@@ -5,7 +5,7 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
 from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
 from ko_tui.texts.catalog import read_texts
-from ko_tui.texts.i18n import Phrase
+from ko_tui.texts.i18n import N_, Phrase
 
 
 class FlowWarning(Fault, frozen=True):
@@ -47,6 +47,17 @@ class RandomEndpoint(EndpointNote, frozen=True):
 
     key = "random_endpoint"
     title: str
+
+
+class SourceHash(Note, frozen=True):
+    key = "source_hash"
+    title = N_(
+        "The endpoint is selected by a hash of the source address only, so all connections from {source} go to "
+        "the same one. It may not be the one shown."
+    )
+    not_in_facts = ("source",)
+    source: str
+    fields: list[str]
 
 
 _WARNINGS = {"note.drops": DroppedCopies, "note.gateway": TunnelNotShown}

@@ -4,28 +4,30 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.model.fault import Fault
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.fault import Category, Fault
+from ko_tui.backend.model.finding import Detail, Finding
 from ko_tui.backend.model.traits import Trait
-from ko_tui.backend.paths.faults import flow_reason
+from ko_tui.backend.paths.faults import AtPlace, flow_reason
 from ko_tui.backend.paths.hops import Hop, NextStep
 from ko_tui.ovn.effects import ARRIVING, PASSING, Effect, Part
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import N_
 
-SERVICE_SUMMARY = "endpoints"  # the key of the verdict on all endpoints of a Service
-SOURCE_HASH = "source_hash"  # the key of the note that a client always gets the same endpoint
-CHANGE_NOTE = "path.changed"
-CAUSE_OF = "cause_of"  # the fact of a note that has the keys of the findings that follow from it
-BETWEEN_NODES = "between_nodes"
+
+class CauseOf(Detail, frozen=True):
+    """The ``categories`` of the findings of a trace that follow from this note."""
+
+    categories: Sequence[Category]
+
+    def added_to(self, facts: dict[str, object]) -> dict[str, object]:
+        return facts | {"cause_of": [each.name for each in self.categories]}
 
 
-class KernelRoute(Fault, frozen=True):
+class KernelRoute(AtPlace, frozen=True):
     """The routes of the pod or node ``place`` decide about the packet."""
 
     advice = N_("See which interface the kernel selects. In {place}: ip route get {address}")
-    place: str
     address: str
 
 
@@ -101,7 +103,7 @@ class Diagnosis(Struct, frozen=True):
     @property
     def reaches_other_host(self) -> bool:
         """Whether another host than the destination may reply, because it has the same address."""
-        return self.of_packet.has(Trait.OTHER_HOST) or self.of_packet.key == "kernel.own_address"
+        return self.of_packet.has(Trait.OTHER_HOST)
 
     def find(self, *kinds: type[Fault]) -> Finding | None:
         """Return the first finding with a fault of one of these classes."""

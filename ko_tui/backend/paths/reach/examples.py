@@ -13,6 +13,8 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.network.gateways.pods import treats_alike
 from ko_tui.backend.network.invalid_matches import InvalidMatch
 from ko_tui.backend.paths.diagnosis.cause import rules_selecting
+from ko_tui.backend.paths.diagnosis.deciding_rules import Refused
+from ko_tui.backend.paths.diagnosis.node_policies import NoNodePolicy, NoPodPolicy, NotInGroup, UnusedPolicy
 from ko_tui.backend.paths.reach.likeness import Kinds
 from ko_tui.backend.paths.reach.named_senders import NamedSenders
 from ko_tui.backend.paths.reach.policy_rows import failed_comparison
@@ -32,10 +34,8 @@ Endings = tuple[Ending, ...]
 _ADDRESS_OR_PORT = regex(r'"[^"]+"|[0-9a-f.:]{7,}')
 _MAY_RETURN = (Fate.ANSWERED, Fate.DROPPED)  # OVN itself sends a reply or a reset to the source
 _WORKS = (Ending(Fate.DELIVERED),)
-_ABOUT_MEMBERSHIP = frozenset(
-    {"no_node_policy", "not_in_group", "no_pod_policy", "unused_policy", InvalidMatch.key}
-)
-"""The keys of findings that read an address set which no flow names."""
+_ABOUT_MEMBERSHIP = (NoNodePolicy, NotInGroup, NoPodPolicy, UnusedPolicy, InvalidMatch)
+"""The faults that read an address set which no flow names."""
 
 
 class Way(NamedTuple):
@@ -104,7 +104,7 @@ class Examples:
 
     def _trace(self, way: Way, endings: Endings, source: Endpoint) -> _Shared:
         example, check = way.tracer.trace(source, way.backend)
-        is_plain = not example.summary.reason and example.summary.tried == 1
+        is_plain = not example.summary.fault and example.summary.tried == 1
         sources = self._alike(source, endings, example, check)
         receivers = self._alike(way.receiver, endings, example, check) or -1
         if check.gateways:
@@ -159,10 +159,10 @@ class Examples:
 
     def _selected_alike(self, cluster: Cluster, cause: Finding, end: Endpoint) -> int:
         """Return the senders that the same rules select as a peer, unless the address sets are known to show that."""
-        peer = cause.facts.get("peer", {})
-        if peer.get("name") != end.key or not failed_comparison(cluster):
+        refused = cause.detail(Refused)
+        if refused is None or refused.peer.name != end.key or not failed_comparison(cluster):
             return -1
-        key = cause.cause and (cause.cause.kind, cause.cause.path), cause.facts["direction"]
+        key = cause.cause and (cause.cause.kind, cause.cause.path), refused.direction
         if key not in self._by_rules:
             try:
                 selecting = rules_selecting(cluster, cause)
@@ -195,7 +195,7 @@ class Examples:
             alike = roster.on_node[end.node]
         if any(ending.acl and SECURITY_GROUP_PREFIX in ending.acl.match for ending in endings):
             alike &= roster.with_groups[end.security_groups]
-        if (endings == _WORKS and not summary.reason) or all(ending.acl for ending in endings):
+        if (endings == _WORKS and not summary.fault) or all(ending.acl for ending in endings):
             return alike & self._same_side(
                 end, [roster.on_switch.get(summary.cause.name, 0)] if summary.cause else []
             )
@@ -212,7 +212,7 @@ class Examples:
 
 def _is_unique(endings: Endings, check: QuickTracer) -> bool:
     """Return whether a trace has met something that its endings do not cover."""
-    if any(leg.end.statement.key in _ABOUT_MEMBERSHIP for leg in check.legs):
+    if any(leg.end.statement.fault.is_like(*_ABOUT_MEMBERSHIP) for leg in check.legs):
         return True
     is_unsent = any(end.fate is Fate.UNRESOLVED and not (end.flow or end.is_reply) for end in endings)
     return (is_unsent and bool(check.legs)) or any(ending.fate is Fate.UNKNOWN for ending in endings)

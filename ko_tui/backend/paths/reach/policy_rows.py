@@ -20,18 +20,26 @@ from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.shared_facts import question_fact
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.policies.acls import EGRESS, INGRESS
 from ko_tui.backend.network.policies.written_rows.differences import PolicyDifference
 from ko_tui.backend.network.row_checks import filter_subjects
 from ko_tui.backend.paths.connection.summary import ConnectionSummary
+from ko_tui.backend.paths.faults import TextOnly
 from ko_tui.backend.paths.reach.results import SourceSummary
-from ko_tui.texts.i18n import join, tr
+from ko_tui.ovn.reason import Reason
+from ko_tui.texts.i18n import N_, join
 
 PolicyDifferences = Mapping[str, Sequence[PolicyDifference]]
 """By the key of a pod or the address of a peer that they concern; for a CIDR, by _ANY_PEER."""
 
 _ANY_PEER = "*"
+
+
+class PoliciesUncompared(TextOnly, frozen=True):
+    key = "policies.uncompared"
+    severity = Severity.UNKNOWN
+    title = N_("Policies could not be compared with OVN: {why}")
+    why: str
 
 
 class _LastComparison(Struct):
@@ -67,8 +75,7 @@ def _ends(difference: PolicyDifference) -> Sequence[str]:
 def failed_comparison(cluster: Cluster) -> list[Finding]:
     """Return the finding that the last :func:`read_policy_differences` failed, if it did. No command runs."""
     why = session_state(cluster, _LastComparison).failure
-    title = tr("Policies could not be compared with OVN: {why}", why=why)
-    return [untyped_finding(Severity.UNKNOWN, "policies.uncompared", title)] if why else []
+    return [Finding.of(PoliciesUncompared(why))] if why else []
 
 
 def with_policy_differences(
@@ -100,8 +107,8 @@ def _differences_of(
     receivers: Sequence[Endpoint],
     family: int,
 ) -> Iterator[PolicyDifference]:
-    is_dropped = result.reason == "acl"
-    if result.reason and not is_dropped:
+    is_dropped = result.flow_reason is Reason.ACL
+    if result.fault and not is_dropped:
         return
     for receiver in receivers:
         sender = source.nic_to(receiver.ips)
@@ -125,7 +132,7 @@ def _marked(result: ConnectionSummary, difference: PolicyDifference, drift: Find
     return replace(
         result,
         problem=difference,
-        reason=result.reason or drift.key,
+        fault=result.fault or drift.fault,
         why=why,
         fix=drift.next_step,
         cause=result.cause or drift.cause,

@@ -55,11 +55,7 @@ class SharedTraces:
                 if stand_in.stands_for(sender):
                     return example.summary
         example, check = self._tracer.trace(source)
-        if (
-            not example.summary.reason
-            and _is_decided_by_flows(source, check)
-            and len(working) < MAX_STAND_INS
-        ):
+        if not example.summary.fault and _is_decided_by_flows(source, check) and len(working) < MAX_STAND_INS:
             with SIMULATOR_LOCK:
                 working.append((StandIn(simulator.southbound, simulator.index, sender, check.runs), example))
         return example.summary

@@ -14,7 +14,6 @@ from ko_tui.backend.access.cluster.pods import ComponentNotFoundError
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.access.source import Cancel, ExecTimeoutError, PodUnreachableError
 from ko_tui.backend.model.crashes import (
-    CRASHED,
     Crash,
     collecting_crashes,
     run_check,
@@ -33,6 +32,9 @@ from ko_tui.backend.paths.connection.summary import (
     summarize_error,
     summarize_path,
 )
+from ko_tui.backend.paths.diagnosis.endpoint_rules import OtherVpc
+from ko_tui.backend.paths.diagnosis.kernel_rules import NicSends
+from ko_tui.backend.paths.diagnosis.service_faults import NotBalanced
 from ko_tui.backend.paths.reach.intent import separate_vpcs
 from ko_tui.backend.paths.reach.results import Example
 from ko_tui.backend.paths.reach.roster import Roster
@@ -96,7 +98,9 @@ class DestinationTracer:
         with collecting_crashes() as crashes:
             example = run_check(self._trace_source, source, backend, check)
         if isinstance(example, Crash) or crashes:
-            example = self._example(source, ConnectionSummary(Outcome.NOT_CHECKED, CRASHED, crashes[0].title))
+            example = self._example(
+                source, ConnectionSummary(Outcome.NOT_CHECKED, crashes[0].fault, crashes[0].title)
+            )
         return example, check
 
     def _trace_source(self, source: Endpoint, backend: str, check: QuickTracer) -> Example:
@@ -114,9 +118,9 @@ class DestinationTracer:
         return Example(summary, source, self._roster.receiver(backend) if backend else None)
 
     def _is_separate(self, source: Endpoint, summary: ConnectionSummary) -> bool:
-        if summary.reason in ("other_vpc", "not_balanced"):
+        if isinstance(summary.fault, OtherVpc | NotBalanced):
             return source.nic_to(self.target.destination.ips).vpc in self._separate_vpcs
-        return summary.reason == "nic_sends" and summary.outcome is not Outcome.BLOCKED
+        return isinstance(summary.fault, NicSends) and summary.outcome is not Outcome.BLOCKED
 
     @cached_property
     def _separate_vpcs(self) -> set[str]:

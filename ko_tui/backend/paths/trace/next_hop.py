@@ -59,7 +59,6 @@ class NoDestinationMacError(ClusterError):
 
     title = N_("The destination MAC address is not known")
     exit_code = 1
-    reason = "no_mac"
 
     @property
     def verdict(self) -> Effect:
@@ -83,7 +82,6 @@ class UnlistedAddressError(NoDestinationMacError):
     title = N_("Not checked")
     exit_code = 3
     may_arrive = True
-    reason = "unowned_address"
 
 
 class WrongGatewayError(NoDestinationMacError):

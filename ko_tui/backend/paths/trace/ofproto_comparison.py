@@ -10,26 +10,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, Fit, NodePass, TableLookup
+from ko_tui.backend.paths.trace.ofproto_model import DatapathTrace, Fit, NodePass, OpenFlowFault, TableLookup
 from ko_tui.ovn.explain.model import ExplainedStage, without_idle_tiers
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.texts.i18n import N_, join, tr
 
 _CT_STATES = frozenset({"trk", "new", "est", "rel", "rpl", "inv"})
-
-
-class OpenFlowFault(Fault, frozen=True):
-    """``stage`` is an index into the logical trace."""
-
-    severity = Severity.CRITICAL
-    not_in_facts = ("node",)
-    node: str
-    stage: int
-
-    @property
-    def about(self) -> str:
-        return self.node
 
 
 class _Differs(OpenFlowFault, frozen=True):

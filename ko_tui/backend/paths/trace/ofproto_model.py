@@ -6,13 +6,15 @@ from typing import Literal
 from msgspec import Struct, field
 
 from ko_tui.backend.access.cluster.runner import CommandRun
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.paths.faults import Composed
+from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.versions import OvnVersion
 lazy from ko_tui.backend.model.facts.switch_ports import SwitchPort
 lazy from ko_tui.ovn.output.ofproto_trace import OfRule
 lazy from ko_tui.ovn.output.sent_packets import SentPacket
-
-NODE_DIFFERS = "node_differs"  # the key of the verdict that a node does not follow the logical flows
 
 Fit = Literal["same", "quiet", "other-flow", "follows", "parts", ""]
 """How a lookup compares with the logical trace.
@@ -36,6 +38,34 @@ PassEnd = Literal["delivered", "tunnel", "controller", "dropped", "chosen", "unf
 - ``unfinished``: the packet continues in a recirculation that was not traced.
 - ``unknown``: the output has no recognizable end.
 """
+
+
+class OpenFlowFault(Fault, frozen=True):
+    """``stage`` is an index into the logical trace."""
+
+    severity = Severity.CRITICAL
+    not_in_facts = ("node",)
+    node: str
+    stage: int
+
+    @property
+    def about(self) -> str:
+        return self.node
+
+
+class NodeVerdict(Composed, frozen=True):
+    """The OpenFlow of a node does not follow the logical flows."""
+
+    node: str
+    packet_effect: Effect
+    title: str
+    advice: str = ""
+
+
+class NodeDiffers(NodeVerdict, frozen=True):
+    """No problem of the node explains why its OpenFlow differs."""
+
+    key = "node_differs"
 
 
 class TableLookup(Struct, frozen=True):
@@ -117,6 +147,13 @@ class DatapathTrace(Struct, frozen=True):
     def nodes(self) -> tuple[str, ...]:
         """The nodes of the passes, each once."""
         return tuple(dict.fromkeys(node_pass.node for node_pass in self.passes))
+
+    @property
+    def differing_stage(self) -> int | None:
+        """The logical stage of the first difference."""
+        return next(
+            (each.fault.stage for each in self.findings if isinstance(each.fault, OpenFlowFault)), None
+        )
 
     @property
     def text(self) -> str:

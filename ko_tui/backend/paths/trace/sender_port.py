@@ -17,7 +17,6 @@ class NoSenderPortError(NotTraceableError):
     """A running pod has no logical port, so none of its packets arrive."""
 
     title = N_("No logical port")
-    reason = Missing.key  # type: ignore[for-output]
     exit_code = 1
 
 
@@ -25,7 +24,6 @@ class NoLocalEndpointError(NotTraceableError):
     """A node drops the packet before OVN, because of ``externalTrafficPolicy: Local``."""
 
     title = N_("Dropped at the node")
-    reason = "no_local_endpoint"
     exit_code = 1
 
 
@@ -41,7 +39,6 @@ class LostAtGatewayError(NotTraceableError):
     """A NAT gateway or an lb-svc pod has no address or no rule for a packet from outside."""
 
     title = N_("Lost at the gateway")
-    reason = "gateway_no_rule"
     exit_code = 1
 
 
@@ -49,7 +46,6 @@ class NoCommonFamilyError(NotTraceableError):
     """One end has only IPv4 and the other only IPv6, so no packet is sent."""
 
     title = N_("No common IP family")
-    reason = "no_common_family"
     exit_code = 1
 
 

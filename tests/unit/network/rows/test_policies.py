@@ -285,7 +285,7 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
     assert cause.key == "drift.policy_too_closed"
 
     results = reach_all(session, requests["shop/multi"])
-    assert (results["default/client"].works, results["default/client"].reason) == (
+    assert (results["default/client"].works, results["default/client"].key) == (
         True,
         "drift.policy_too_open",
     )

@@ -26,7 +26,7 @@ def check_route(tunnel: Tunnel) -> Finding | None:
         return check_nic(sender, route.interface)
     packet = replace(tunnel.packet, source=tunnel.fixed_source)
     fault = tunnel.fault_in_sender(lambda kernel: kernel.route(packet))
-    if fault and fault.key == faults.REJECTING_ROUTE.key:
+    if fault and fault.key == faults.RejectingRoute.key:
         return fault
     return check_address(sender) or cause("no_tunnel_route", **_facts(tunnel))
 
