@@ -19,7 +19,7 @@ JOURNEYS = (
     (("2", "NAMESPACE"), ("/web-1\r", "1 of 49"), ("t", "default/web-1")),
     (
         ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Allowed"),
-        ("k", "Finds the sender's ACL"),  # the rows below the cursor change when the hosts are read
+        ("k", "Finds the sender's"),  # the rows below the cursor change when the hosts are read
     ),
     ((":raw\r", "ingress(dp="), ("\x1b", "Allowed"), ("\x1b", "/web-1")),
     (

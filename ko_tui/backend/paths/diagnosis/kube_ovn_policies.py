@@ -9,8 +9,10 @@ from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
 
-# ovn-northd puts a hint before the match of an ACL.
-_HINTED = regex(r"reg\d\[\d+\] == 1 && \((.*)\)|\(reg\d\[\d+\] == 1\) && (.*)")
+# ovn-northd puts a hint before the match of an ACL, and before that its tier, if any ACL has one.
+_HINTED = regex(
+    r"(?:reg\d\[\d+\.\.\d+\] == \d && )?(?:reg\d\[\d+\] == 1 && \((.*)\)|\(reg\d\[\d+\] == 1\) && (.*))"
+)
 
 
 def explain_private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, mention_peer: bool = True) -> str:
