@@ -94,6 +94,12 @@ def expire_certificates(cluster: ChangedCluster, days: float, lifetime: int = 36
     _output("grep -c BEGIN", f"{cas}\n", *ALL)(cluster)
 
 
+def _bundle_cas(cluster: ChangedCluster) -> None:
+    expire_certificates(cluster, days=400, cas=2)
+    for node in ALL:  # without TLS, a snapshot that lacks the certificates is complete
+        _status("tcp:", "ssl:", node)(cluster)
+
+
 def _lose_quorum(cluster: ChangedCluster) -> None:
     _output(_STATUS, _STOPPED, LEADER)(cluster)
     _status("cluster member", "joining cluster")(cluster)
@@ -239,7 +245,7 @@ EXAMPLES = [
     ),
     Example(certificates.CertificateExpires, CENTRAL, partial(expire_certificates, days=20)),
     Example(certificates.CertificateExpired, CENTRAL, partial(expire_certificates, days=-1)),
-    Example(certificates.SeveralCas, CENTRAL, partial(expire_certificates, days=400, cas=2)),
+    Example(certificates.SeveralCas, CENTRAL, _bundle_cas),
     Example(disks.DiskNearlyFull, CENTRAL, _output("df -m", "Avail Use%\n   12 100%\n", FOLLOWER)),
     Example(placement.OmitsNode, KUBE_OVN, _omit_node, about=CNI),
     Example(controller.StaleLease, KUBE_OVN, _expire_lease),

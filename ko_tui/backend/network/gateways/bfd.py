@@ -9,7 +9,6 @@ from typing import Self
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.tool_errors import require_success
-from ko_tui.backend.access.source import NotInSnapshotError
 from ko_tui.backend.model.fact import fact
 from ko_tui.backend.model.facts.nodes import TIMEOUT, chassis_table, node_fact
 from ko_tui.backend.model.facts.port_bindings import PortBinding
@@ -18,7 +17,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import ROW, ObjectKey, Problem, Subject
 from ko_tui.backend.model.rows import read_rows
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.unread import SkippedError, read_or
+from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.subnets.rows.keys import router_of
 from ko_tui.backend.network.writers.topology_rows import ROUTER_PORT
 from ko_tui.ovn.addresses import in_networks, parse_network
@@ -153,10 +152,7 @@ def _check_packets(model: Model, session: BfdSession, port: PortBinding, row: Ro
 def _incoming_flows(cluster: Cluster, node: str, protocol: str) -> Sequence[tuple[int, str]]:
     """Return the idle seconds and the address of each flow that hands BFD packets to ovn-controller."""
     argv = ("ovs-ofctl", "dump-flows", "br-int", f"{protocol},tp_dst=3784")
-    try:
-        run = cluster.run(cluster.ovs(node), argv, timeout=TIMEOUT)
-    except NotInSnapshotError:  # an older one
-        raise SkippedError from None
+    run = cluster.run(cluster.ovs(node), argv, timeout=TIMEOUT)
     return [
         (flow.idle, address)
         for flow in parse_dump(require_success(run).stdout)
