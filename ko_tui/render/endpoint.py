@@ -3,7 +3,6 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ko_tui.backend.commands.pod_states.row_state import RowState
 from ko_tui.render.folding import packed
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import Line, Piece, padded, text_lines, warnings
@@ -11,6 +10,7 @@ from ko_tui.render.status.signs import RANKS, sign
 from ko_tui.texts.i18n import N_, tr
 from ko_tui.util.escaping import one_line
 lazy from ko_tui.backend.access.cluster.endpoints import Endpoint
+lazy from ko_tui.backend.commands.pod_states.row_state import PARTLY_CHECKED, RowState, row_state
 lazy from ko_tui.backend.model.finding import Finding
 lazy from ko_tui.backend.network.services.related_objects import RelatedObject
 
@@ -22,22 +22,15 @@ _KIND_TITLES = {
     "service": N_("Service"),
     "address": N_("Address"),
 }
-# These states have no problem, but get no tick: not everything was checked, or not recently.
-_PARTLY_CHECKED = (
-    RowState.UNRECORDED.key,
-    RowState.NODE_UNQUERIED.key,
-    RowState.INSIDE_SKIPPED.key,
-    RowState.GUEST_SKIPPED.key,
-)
-_UNCHECKED_STATES = (*_PARTLY_CHECKED, RowState.CHECKING.key, RowState.OLD.key)
 
 
 def state_piece(state: Finding | None) -> Piece:
     """Return the sign of a network's state and its reason."""
     if state is None:
         return "", ""
-    glyph, tone = sign("info" if state.key in _UNCHECKED_STATES else state.severity)
-    if state.key == RowState.CHECKING.key:
+    shown = row_state(state)
+    glyph, tone = sign("info" if shown in PARTLY_CHECKED else state.severity)
+    if shown is RowState.CHECKING:
         glyph = glyphs().ellipsis
     return f"{glyph} {state.title}", tone
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from rich.cells import cell_len
 
 from ko_tui.backend.commands.pod_states.cells import PORT_UP, Cell, PodCells
-from ko_tui.backend.commands.pod_states.row_state import RowState
+from ko_tui.backend.commands.pod_states.row_state import RowState, row_state
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import PASSED, Severity
 from ko_tui.render.endpoint import labelled, state_piece
@@ -82,10 +82,10 @@ def brief_state(row: PodCells, width: int, *, is_pod: bool) -> Piece:
     _, tone = state_piece(state)
     if row.is_marked:  # the margin has the sign
         return state.title if cell_len(state.title) <= width else _effect(row, is_pod=is_pod), tone
-    has_remark = state.severity not in PASSED or state.key == RowState.OLD.key
+    has_remark = state.severity not in PASSED or row_state(state) is RowState.OLD
     if has_remark and cell_len(state.title) <= width:
         return state.title, tone
-    if state.key == RowState.CHECKING.key or any(cell.is_pending for cell in row.cells.values()):
+    if row_state(state) is RowState.CHECKING or any(cell.is_pending for cell in row.cells.values()):
         return tr("checking") + glyphs().ellipsis, "dim"
     if has_remark and not (row.cells and state.severity is Severity.INFO):
         return tr("not checked") if state.severity is not Severity.INFO else state.title, tone
@@ -98,12 +98,12 @@ def _without_problem(row: PodCells, width: int) -> Piece:
             text = tr(template, target=tr(_TITLES[name]))
             tone: Tone = "dim" if outcome is Outcome.NOT_CHECKED else outcome_sign(outcome)[1]
             return text if cell_len(text) <= width else tr(_SHORTER.get(outcome, text)), tone
-    return tr("no problem found"), "good" if row.state.key == RowState.WELL.key else "dim"
+    return tr("no problem found"), "good" if row_state(row.state) is RowState.WELL else "dim"
 
 
 def _effect(row: PodCells, *, is_pod: bool) -> str:
     failed = [name for name, cell in row.cells.items() if cell.outcome is Outcome.FAILS]
-    if row.state.key == RowState.NOT_READY.key:
+    if row_state(row.state) is RowState.NOT_READY:
         return tr("not ready")
     if not row.cells or failed[:2] == ["port", "gateway"]:
         return tr("no network") if is_pod and row.state.severity is Severity.CRITICAL else tr("has a problem")

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Sequence
 
 from rich.cells import cell_len
 
-from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
+from ko_tui.backend.commands.pod_states.cell_titles import CELL_TITLES
 from ko_tui.backend.commands.pods.groups import GROUP_FIELDS
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import PASSED, RANK, Severity

@@ -6,7 +6,7 @@ from itertools import takewhile
 from msgspec.structs import replace
 
 from ko_tui.backend.commands.report_result import ReportResult
-from ko_tui.backend.commands.status.consequences import POD_KEYS
+from ko_tui.backend.commands.status.unreached import lost_target
 from ko_tui.backend.commands.whois.query import WhoisResult
 from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
 from ko_tui.backend.commands.why.destinations import UNACCEPTED
@@ -222,7 +222,7 @@ def _joined_title(result: ReportResult, fault: Finding) -> str:
     if result.title.endswith(brief):
         names_pod = fault.object and fault.object in fault.title
         return fault.title if names_pod else result.title.removesuffix(brief) + fault.title
-    return f"{result.source} {fault.title}" if fault.key in POD_KEYS.values() and result.source else ""
+    return f"{result.source} {fault.title}" if lost_target(fault) and result.source else ""
 
 
 def _verdict(result: ReportResult, title: str) -> Line:

@@ -19,8 +19,8 @@ from ko_tui.backend.access.source import (
 )
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Frontend, Query
+from ko_tui.backend.commands.status.passed import passed_checks
 from ko_tui.backend.commands.status.query import Status, StatusResult
-from ko_tui.backend.commands.status.rules import passed_checks
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.severity import Severity

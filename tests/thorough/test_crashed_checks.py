@@ -12,6 +12,7 @@ from ko_tui.backend.commands.query import Result, to_json
 from ko_tui.backend.commands.status import collect
 from ko_tui.backend.commands.status import rules as status_rules
 from ko_tui.backend.commands.status.overview import read_overview
+from ko_tui.backend.commands.status.passed import passed_checks
 from ko_tui.backend.commands.why.sources import SourcesResult
 from ko_tui.backend.model.crashes import CRASHED, Crash, run_check
 from ko_tui.backend.model.finding import Finding
@@ -155,7 +156,7 @@ def test_a_status_without_other_findings_is_unknown(
     monkeypatch.setattr(status_rules, "_problem_findings", fail)
     health = collect.collect_health(demo.open())
     assert health.exit_code == 3
-    assert not list(status_rules.passed_checks(health))
+    assert not list(passed_checks(health))
 
 
 def test_refreshes_write_one_report(

@@ -6,11 +6,12 @@ import pytest
 
 from ko_tui.backend.commands.pod_states.cells import PodCells
 from ko_tui.backend.commands.pods import query as pods
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.explain.changes.row_facts import RowFact, summarize
 from ko_tui.texts.i18n import LANGUAGES, english, set_language, tr
 from tests.support.changed_model import changed_model
+from tests.support.faults_for_tests import AnyFault
 
 
 def directions() -> tuple[str, str]:
@@ -37,7 +38,7 @@ def test_the_parts_of_a_change() -> None:
 def test_pods_with_problems(monkeypatch: pytest.MonkeyPatch) -> None:
     def port_states(*_: object, **__: object) -> dict[str, PodCells]:
         titles = zip(("default/client", "default/server"), directions(), strict=True)
-        return {pod: PodCells(untyped_finding(Severity.CRITICAL, "broken", title)) for pod, title in titles}
+        return {pod: PodCells(Finding(AnyFault("broken"), Severity.CRITICAL, title)) for pod, title in titles}
 
     monkeypatch.setattr(pods.PodSurvey, "read_all", lambda *_: None)
     monkeypatch.setattr(pods.PodSurvey, "cells", port_states)

@@ -26,9 +26,8 @@ def metrics_text(exit_status: int, findings: Iterable[Finding], not_checked: Ite
         registry=registry,
     )
     for finding in findings:
-        counts.labels(
-            finding.key, finding.severity, visible(finding.object), finding.facts.get("caused_by", "")
-        ).inc()
+        key, cause = finding.key, finding.facts.get("caused_by", "")  # type: ignore[for-output]
+        counts.labels(key, finding.severity, visible(finding.object), cause).inc()
     gaps = Gauge("ko_tui_not_checked", "1 for each part that was not checked.", ("part",), registry=registry)
     for part in not_checked:
         gaps.labels(english(part)).set(1)

@@ -6,11 +6,12 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.registry import KINDS
-from ko_tui.backend.commands.status.consequences import CLUSTER_KEYS
-from ko_tui.backend.model.finding import Finding, New, as_new, causes_first, is_consequence
+from ko_tui.backend.commands.status.unreached import Unreachable
+from ko_tui.backend.model.fault import Category, Note
+from ko_tui.backend.model.finding import Finding, New, NotRead, as_new, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
+from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop
 from ko_tui.backend.network.objects.events import RepeatedWarning
@@ -18,8 +19,21 @@ from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import is_problem, worst
 from ko_tui.render.status.times import clock_time
-from ko_tui.texts.i18n import join, plural, tr
+from ko_tui.texts.i18n import N_, join, plural, tr
 lazy from ko_tui.backend.commands.status.overview import Overview
+
+
+class PartsUnread(NotRead, frozen=True):
+    title = N_("Could not read: {names}")
+    not_in_facts = ("names",)
+    names: str
+    evidence: str
+
+
+class NodesSkipped(Note, frozen=True):
+    key = "node.not_asked"
+    title = N_("Some nodes were not fully checked")
+    evidence: str
 
 
 class ListedProblem(NamedTuple):
@@ -30,7 +44,7 @@ class ListedProblem(NamedTuple):
     command: str = ""
 
     @property
-    def subject(self) -> tuple[str, str]:
+    def subject(self) -> tuple[Category, str]:
         """What identifies the problem from one query to the next."""
         return _subject(self.check)
 
@@ -71,40 +85,41 @@ def assess(overview: Overview, observations: StatusObservations, dns_age: str = 
     return Assessment(overview, entries, dns_age)
 
 
-def _subject(finding: Finding) -> tuple[str, str]:
-    return finding.key, finding.object
+def _subject(finding: Finding) -> tuple[Category, str]:
+    return finding.fault.category, finding.object
 
 
 def _observed_onset(finding: Finding, observations: StatusObservations, overview: Overview) -> float:
     """The first traces end after the first query, so their findings are not new."""
-    is_found_late = finding.key in CLUSTER_KEYS.values() and not observations.has_traced
+    is_found_late = isinstance(finding.fault, Unreachable) and not observations.has_traced
     unread = overview.collected.unread.keys()
     return 0.0 if is_found_late else observations.onset(_subject(finding), overview.time, unread)
 
 
 def _with_age(finding: Finding, age: str) -> Finding:
     """Return a failed connection as unknown if its trace is old."""
-    if not age or finding.key not in CLUSTER_KEYS.values():
+    if not age or not isinstance(finding.fault, Unreachable):
         return finding
     title = tr("{problem} (checked {age})", problem=finding.title, age=age)
     return replace(finding, title=title, severity=Severity.UNKNOWN)
 
 
 def _command(finding: Finding) -> str:
-    if finding.key in CLUSTER_KEYS.values() and finding.facts["destination"]:
-        words = (finding.facts[fact] for fact in ("pod", "destination", "protocol", "port"))
-        return " ".join(["trace", *map(str, filter(None, words))])
-    if finding.key == ForeignDrop.key:
-        return f"openflow {finding.facts['node']} table={finding.facts['table']}"
-    if finding.key in (ObjectError.key, RepeatedWarning.key):  # their objects need not be their subjects
-        return f"why {finding.facts['kind']}/{finding.object}"
+    match finding.fault:
+        case Unreachable(loss=loss) if loss.request.destination:
+            return " ".join(["trace", *map(str, filter(None, loss.packet.values()))])
+        case ForeignDrop(node=node, table=table):
+            return f"openflow {node} table={table}"
+        case ObjectError(kind=kind) | RepeatedWarning(kind=kind):  # their objects need not be their subjects
+            return f"why {kind}/{finding.object}"
     return f"why {name}" if (name := _why_argument(finding)) else ""
 
 
 def _why_argument(finding: Finding) -> str:
     """Return the object of a finding as ``why`` takes it; "" if it has none that exists and that ``why`` checks."""
     owner = finding.cause
-    if owner is None or owner.kind not in KINDS or finding.facts.get("difference") == "unowned":
+    is_gone = isinstance(finding.fault, Difference) and finding.fault.type == "unowned"
+    if owner is None or owner.kind not in KINDS or is_gone:
         return ""
     names = {
         "Pod": finding.object,  # with the network of an attached NIC
@@ -119,7 +134,7 @@ def _findings(overview: Overview) -> Iterator[Finding]:
     health = overview.health
     yield from health.findings
     for names, why in health.not_read:
-        yield untyped_finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
+        yield Finding.of(PartsUnread(names, why))
     for note in filter(None, (*health.comparison_notes, health.omitted_note)):
         title = (
             tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
@@ -128,12 +143,7 @@ def _findings(overview: Overview) -> Iterator[Finding]:
     empty = cluster_findings(health.empty_services, {}, health.namespace)
     yield from (replace(note, next_step="") for note in empty)  # Enter runs it
     if health.skipped:
-        yield untyped_finding(
-            Severity.INFO,
-            "node.not_asked",
-            tr("Some nodes were not fully checked"),
-            join("; ", health.skipped),
-        )
+        yield Finding.of(NodesSkipped(join("; ", health.skipped)))
 
 
 def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:

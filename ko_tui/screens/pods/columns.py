@@ -4,7 +4,7 @@ import ipaddress
 from collections.abc import Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
 
-from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
+from ko_tui.backend.commands.pod_states.cell_titles import CELL_TITLES
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.endpoint import state_piece, state_rank
 from ko_tui.render.lines import Piece, Tone

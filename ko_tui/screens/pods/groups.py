@@ -5,7 +5,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
+from ko_tui.backend.commands.pod_states.cell_titles import CELL_TITLES
 from ko_tui.render.endpoint import state_piece, state_rank
 from ko_tui.render.lines import Piece
 from ko_tui.texts.i18n import N_, plural, tr

@@ -5,7 +5,7 @@ from itertools import takewhile
 
 from rich.cells import cell_len
 
-from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
+from ko_tui.backend.commands.pod_states.cell_titles import CELL_TITLES
 from ko_tui.render.cells import CellWriter
 from ko_tui.render.endpoint import labelled, state_piece
 from ko_tui.render.glyphs import glyphs

@@ -257,7 +257,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         if keys:
             rows = [table.rows[index] for index in table.order]
             broken = [row for row in rows if row.key in keys]
-            is_shared = may_share_cause(broken, (self.states[key].state.key for key in keys))
+            is_shared = may_share_cause(broken, (self.states[key].state.fault.category for key in keys))
             common = common_group(broken, rows) if is_shared else None
             title += f" · {problem_count(len(keys), common)}"
         distinct = {id(state): state for state in self.states.values()}

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace  # noqa: TID251  # msgspec is loaded after the first paint
 
-from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES
+from ko_tui.backend.commands.pod_states.cell_titles import CELL_TITLES
 from ko_tui.render.cells import CellWriter
 from ko_tui.render.lines import Line
 from ko_tui.render.status.signs import RANKS

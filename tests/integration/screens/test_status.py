@@ -18,9 +18,9 @@ from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.commands.status.preview import StatusPreview
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.facts.members import RaftMember
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
@@ -39,6 +39,7 @@ from ko_tui.widgets.prompt import PromptLine
 from tests.integration.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
 from tests.integration.screens.driving import drives
 from tests.integration.screens.recorded import open_recorded
+from tests.support.faults_for_tests import AnyFault
 from tests.support.folders import ROOT
 from tests.support.saved import open_model
 
@@ -72,8 +73,13 @@ def health(findings: int = 0, active: int = 2) -> Health:
     )
     chassis = [ChassisHealth("kube-ovn-worker", True, "172.18.0.3", 0, "connected", 1434)]
     warnings = [
-        untyped_finding(
-            Severity.WARNING, f"f{n}", f"Something is wrong, number {n}", "seen so", "it may hurt", "mend it"
+        Finding(
+            AnyFault(f"f{n}"),
+            Severity.WARNING,
+            f"Something is wrong, number {n}",
+            "seen so",
+            "it may hurt",
+            "mend it",
         )
         for n in range(findings)
     ]
@@ -401,7 +407,7 @@ async def test_the_cursor_stays_on_the_worst_problem_until_it_is_moved(running: 
     async with running((80, 24), open_session=looked.open) as driven:
         entries = (await at_status(driven)).entries
         for key, selected in (("worse", "worse"), ("worst", "f0")):
-            finding = untyped_finding(Severity.CRITICAL, key, f"Fault: {key}")
+            finding = Finding(AnyFault(key), Severity.CRITICAL, f"Fault: {key}")
             looked.health = replace(looked.health, findings=[finding, *looked.health.findings])
             await driven.press("r")
             await driven.sees(finding.title)

@@ -12,16 +12,17 @@ from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 from ko_tui.backend.commands.pods.groups import common_group
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.model.checks import CheckResult
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.nodes.foreign_flows import ForeignDrop, NodeDrops
 from ko_tui.backend.paths.connection.tracing import trace_request
 from ko_tui.backend.paths.trace.next_hop import ProbeNotAllowedError
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.screens.pods.groups import MAX_PEEKED, Outline, make_groups
 from tests.integration.screens.conftest import open_demo
+from tests.support.faults_for_tests import AnyFault
 from tests.support.saved import open_model
 
 
@@ -97,7 +98,8 @@ def test_a_broken_node_comes_first_with_its_cause_and_some_pods() -> None:
     pods = [Endpoint("pod", f"p{n}", "a", node=f"n{n % 3}", lsp=f"p{n}.a") for n in range(90)]
     broken = pods[2::3]
     states = {
-        pod.key: PodCells(untyped_finding(Severity.CRITICAL, "key", f"no DNS: {pod.name}")) for pod in broken
+        pod.key: PodCells(Finding(AnyFault("key"), Severity.CRITICAL, f"no DNS: {pod.name}"))
+        for pod in broken
     }
     groups = make_groups("node", pods, states, {}, with_empty=True)
     assert groups[0].cause[0].endswith(" no DNS")

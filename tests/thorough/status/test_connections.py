@@ -17,14 +17,13 @@ from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.checks import CheckResult, check_subjects
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.controller import controller_release
-from ko_tui.backend.model.finding import caused_by, causes_first, is_consequence
+from ko_tui.backend.model.finding import Finding, caused_by, causes_first, is_consequence
 from ko_tui.backend.model.findings import cluster_findings
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.row_subjects import row_subject
 from ko_tui.backend.model.session_state import session_state
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.difference import Difference
 from ko_tui.backend.network.objects.subject import ObjectInCluster
@@ -38,6 +37,7 @@ from ko_tui.util.escaping import utc_time
 from tests.support.changed_model import NO_NODE, changed_model
 from tests.support.changed_rows import ChangedCluster
 from tests.support.differences import row_differences
+from tests.support.faults_for_tests import AnyFault
 from tests.support.pod_states import read_states
 from tests.support.recordings import FOLDER
 
@@ -122,8 +122,8 @@ def test_only_a_row_that_the_connection_uses_is_blamed(case: str, is_blamed: boo
 
 
 def test_a_root_is_as_serious_as_its_consequences_and_comes_before_them() -> None:
-    other, root = untyped_finding(Severity.WARNING, "a", ""), untyped_finding(Severity.INFO, "b", "")
-    effect = caused_by(untyped_finding(Severity.CRITICAL, "c", ""), root)
+    other, root = Finding(AnyFault("a"), Severity.WARNING, ""), Finding(AnyFault("b"), Severity.INFO, "")
+    effect = caused_by(Finding(AnyFault("c"), Severity.CRITICAL, ""), root)
     ordered = causes_first([effect, other, root])
     assert [(finding.key, finding.severity, is_consequence(finding)) for finding in ordered] == [
         ("b", "critical", False),

@@ -6,14 +6,15 @@ from rich.cells import cell_len
 from ko_tui.backend.commands.status.model import ChassisHealth, Health
 from ko_tui.backend.commands.status.overview import Overview
 from ko_tui.backend.commands.status.subnets import NetworkUse, SubnetUse
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import plain
 from ko_tui.render.status.items import Block, line_count
 from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.network import NetworkTree
+from tests.support.faults_for_tests import AnyFault
 
 SUBNETS = [
     SubnetUse(
@@ -75,8 +76,8 @@ def test_subnets_that_were_not_read_are_not_an_empty_network() -> None:
 
 
 def test_the_subnet_of_a_failing_pod_is_marked_and_kept() -> None:
-    finding = untyped_finding(
-        Severity.CRITICAL, "port", "a/b has no network", cause=ObjectRef("Pod", "b", namespace="a")
+    finding = Finding(
+        AnyFault("port"), Severity.CRITICAL, "a/b has no network", cause=ObjectRef("Pod", "b", namespace="a")
     )
     blocks = NetworkTree(NETWORK, [finding], {"a/b": "net-0900"}).section(76, 6)
     [row] = [text for text in texts(blocks) if glyphs().bad in text]

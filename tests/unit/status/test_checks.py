@@ -8,10 +8,10 @@ from ko_tui.backend.commands.report_result import report_result
 from ko_tui.backend.model.finding import Finding, Report, unread
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.render.lines import plain
 from ko_tui.render.report import report_lines
 from ko_tui.texts.i18n import tr
+from tests.support.faults_for_tests import AnyFault
 from tests.support.problem_examples import subclasses_in_network
 from tests.support.texts import PACKAGE
 
@@ -33,9 +33,9 @@ def test_a_finding_keeps_only_its_plain_facts() -> None:
 )
 def test_many_places_with_the_same_result_are_one(nodes: int, said: str) -> None:
     checks = [
-        untyped_finding(
+        Finding(
+            AnyFault("geneve.port"),
             Severity.INFO,
-            "geneve.port",
             "Geneve port (UDP 6081)",
             "no listener",
             next_step="Check it.",
@@ -52,8 +52,8 @@ def test_many_places_with_the_same_result_are_one(nodes: int, said: str) -> None
     ("checks", "status"),
     [
         ([], 3),
-        ([untyped_finding(Severity.WARNING, "northd.many", "")], 1),
-        ([untyped_finding(Severity.INFO, "geneve.port", "")], 0),
+        ([Finding(AnyFault("northd.many"), Severity.WARNING, "")], 1),
+        ([Finding(AnyFault("geneve.port"), Severity.INFO, "")], 0),
         ([unread("x", "")], 3),
     ],
 )

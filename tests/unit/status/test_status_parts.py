@@ -13,10 +13,10 @@ from ko_tui.backend.commands.status.consequences import connection_findings
 from ko_tui.backend.commands.status.model import TUNNELS, ChassisHealth, Health
 from ko_tui.backend.commands.status.overview import Overview, RecentChanges
 from ko_tui.backend.model.facts.members import RaftMember
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.control_plane.central import NorthdHealth
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.workloads import ComponentHealth
@@ -35,10 +35,11 @@ from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.render.status.model import StatusModel
+from tests.support.faults_for_tests import AnyFault
 
 NOW = 1_800_000_000.0
-WARNING = untyped_finding(Severity.WARNING, "chassis.lag", "Lag", "seen " * 40, "effect", "step " * 40)
-CRITICAL = untyped_finding(Severity.CRITICAL, "raft.no_leader", "No leader")
+WARNING = Finding(AnyFault("chassis.lag"), Severity.WARNING, "Lag", "seen " * 40, "effect", "step " * 40)
+CRITICAL = Finding(AnyFault("raft.no_leader"), Severity.CRITICAL, "No leader")
 EMPTY = finding_of(NoEndpoints(ObjectInCluster.named(Service, "prod/api")), "")
 
 

@@ -10,15 +10,23 @@ from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.registry import HOLDER_KINDS
 from ko_tui.backend.access.kinds.subnets import Subnet
+from ko_tui.backend.model.fault import Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.objects.subject import ObjectInCluster
 from ko_tui.backend.network.subnets.counters import LeakedAll, check_count, check_leaks
 from ko_tui.texts.i18n import N_, abbreviate, join, tr
+
+
+class AddressHolders(Note, frozen=True):
+    key = "subnet.holders"
+    title = N_("Addresses in use in Subnet {name}")
+    name: str
+    counts: list[list[str | int]]  # each use with its number
+    evidence: str
 
 
 def explain_shortage(model: Model, refusal: Problem, subnets: Sequence[Subnet]) -> list[Finding]:
@@ -47,9 +55,8 @@ def _holders(model: Model, subnet: Subnet) -> Iterator[Finding]:
             holders[_use_of(item, pods)].append(item.name)
     counts = (f"{tr(use)}: {len(names)} ({abbreviate(names, 2)})" for use, names in holders.items())
     if holders:
-        title = tr("Addresses in use in Subnet {name}", name=subnet.name)
-        facts = {"name": subnet.name, "counts": [[use, len(names)] for use, names in holders.items()]}
-        yield untyped_finding(Severity.INFO, "subnet.holders", title, join("; ", counts), facts=facts)
+        uses: list[list[str | int]] = [[use, len(names)] for use, names in holders.items()]
+        yield Finding.of(AddressHolders(subnet.name, uses, join("; ", counts)))
 
 
 def _use_of(item: AddressHolder, pods: Mapping[str, Pod]) -> str:

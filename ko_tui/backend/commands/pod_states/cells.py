@@ -6,6 +6,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
+from ko_tui.backend.commands.pod_states.cell_titles import CELL_TITLES
 from ko_tui.backend.commands.pod_states.port_states import (
     EndpointChecks,
     EndpointTraces,
@@ -14,7 +15,7 @@ from ko_tui.backend.commands.pod_states.port_states import (
     port_coverage,
     with_reports,
 )
-from ko_tui.backend.commands.pod_states.row_state import CELL_TITLES, RowState
+from ko_tui.backend.commands.pod_states.row_state import RowState, StateOld, row_state
 from ko_tui.backend.commands.status.connections import (
     TARGET_NAMES,
     PodConnections,
@@ -35,7 +36,8 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_, join, tr
 
 _SERIOUS = (Severity.CRITICAL, Severity.WARNING)
-_WITHOUT_PORT = (RowState.STARTING.key, RowState.OTHER_CNI.key)
+_WITHOUT_PORT = (RowState.STARTING, RowState.OTHER_CNI)
+_NODE_NOT_READ = (RowState.NODE_UNQUERIED, RowState.UNRECORDED)
 _NO_TARGET = {
     "gateway": N_("It has no gateway."),
     "dns": N_("It uses no DNS Service in its VPC."),
@@ -77,7 +79,7 @@ class PodCells(Struct, frozen=True):
     @property
     def is_marked(self) -> bool:
         """Whether its row has a sign, and is listed first."""
-        return self.has_problem or self.state.key == RowState.NOT_READY.key
+        return self.has_problem or row_state(self.state) is RowState.NOT_READY
 
 
 def pod_cells(
@@ -98,7 +100,7 @@ def pod_cells(
 
 def with_age(rows: Mapping[str, PodCells], age: str) -> dict[str, PodCells]:
     """Return the rows with their ``age`` in place of each result that was OK, which may no longer be true."""
-    old = RowState.OLD.with_details(age=age)
+    old = Finding.of(StateOld(RowState.OLD, age=age))
 
     def aged(row: PodCells) -> PodCells:
         cells = {
@@ -106,7 +108,7 @@ def with_age(rows: Mapping[str, PodCells], age: str) -> dict[str, PodCells]:
             for name, cell in row.cells.items()
             if cell.outcome and cell.outcome.works
         }
-        return PodCells(old if row.state.key == RowState.WELL.key else row.state, {**row.cells, **cells})
+        return PodCells(old if row_state(row.state) is RowState.WELL else row.state, {**row.cells, **cells})
 
     distinct = {id(row): row for row in rows.values()}
     by_id = {number: aged(row) for number, row in distinct.items()}
@@ -129,7 +131,7 @@ class _CellMaker:
         own = self._traces.policies_of(end)
         likeness = (
             (
-                state.key,
+                row_state(state) or type(state.fault),
                 end.kind,
                 end.phase,
                 bool(end.vm),
@@ -149,7 +151,7 @@ class _CellMaker:
         return row if row.state is state else PodCells(state, row.cells)
 
     def _cells(self, end: Endpoint, state: Finding) -> dict[str, Cell]:
-        if end.phase == "Pending" or state.key in _WITHOUT_PORT or not has_own_port(end):
+        if end.phase == "Pending" or row_state(state) in _WITHOUT_PORT or not has_own_port(end):
             return {}
         paths = [self._path(end, target) for target in TARGET_NAMES]
         port = self._port(end, paths[0])
@@ -168,9 +170,7 @@ class _CellMaker:
         coverage = checks.failure or checks.unread_nodes.get(end.node) or port_coverage(end, checks)
         if coverage.severity is Severity.UNKNOWN:
             return _not_checked(coverage)
-        if coverage.key in (RowState.NODE_UNQUERIED.key, RowState.UNRECORDED.key) and not self._was_followed(
-            end
-        ):
+        if row_state(coverage) in _NODE_NOT_READ and not self._was_followed(end):
             return _not_checked(coverage)
         return PORT_UP
 

@@ -27,6 +27,29 @@ from ko_tui.backend.access.objects import DEFAULT_PROVIDER
 from ko_tui.backend.access.source import NODES, PODS, NotFoundError
 from ko_tui.backend.commands.pod_states.address_use import explain_shortage
 from ko_tui.backend.commands.pod_states.row_state import RowState
+from ko_tui.backend.commands.pod_states.steps import (
+    Allocated,
+    AwaitsContainers,
+    Bound,
+    ComponentDown,
+    InterfaceFound,
+    IpWritten,
+    JustScheduled,
+    NoPodIp,
+    NoSuchNode,
+    OnHostNetwork,
+    OutsideOvn,
+    PluginFails,
+    PortFound,
+    PullsImage,
+    Routed,
+    Scheduled,
+    Started,
+    StepUnread,
+    SubnetFound,
+    Unscheduled,
+    Unwritten,
+)
 from ko_tui.backend.model.checks import check_subjects
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -39,13 +62,13 @@ from ko_tui.backend.model.facts.nodes import bridge
 from ko_tui.backend.model.facts.pod_events import PULLING, last_kubelet_event, waits_for_kubelet
 from ko_tui.backend.model.facts.pod_messages import ComponentMessages, log_tail
 from ko_tui.backend.model.facts.pods import INSIDE_PODS
-from ko_tui.backend.model.finding import Finding, Report, caused_by, plain_facts
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Finding, Report, caused_by
 from ko_tui.backend.model.findings import Brief, finding_of, in_brief, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError, read_or
-from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.network.control_plane.empty_database import check_contents
 from ko_tui.backend.network.control_plane.subject import NorthboundRows
 from ko_tui.backend.network.daemon_errors import with_pod_log
@@ -56,6 +79,7 @@ from ko_tui.backend.network.ports.binding import (
     Misplaced,
     NeverPlugged,
     NotStarted,
+    PluggedByOther,
     StartFailed,
     Unbound,
     Unplugged,
@@ -66,22 +90,26 @@ from ko_tui.backend.network.ports.rows import Disabled, Missing, NotHandled, Not
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.subnets.addresses import unusable_addresses
 from ko_tui.backend.network.subnets.counters import SubnetFull
-from ko_tui.backend.network.subnets.refusals.check import RefusedByIpam, awaited_subnets, find_refusal
+from ko_tui.backend.network.subnets.refusals.check import (
+    Refused,
+    RefusedByIpam,
+    awaited_subnets,
+    find_refusal,
+)
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed, check_plugin
 from ko_tui.backend.network.subnets.refusals.pools import FullPool
 from ko_tui.backend.network.subnets.refusals.providers import requested_providers, unusable_providers
 from ko_tui.backend.network.subnets.refusals.subject import NO_ADDRESS, PendingPod, subnet_names
-from ko_tui.backend.network.subnets.refusals.subnets import NoSubnet, UnusableSubnet, lacking_subnet
+from ko_tui.backend.network.subnets.refusals.subnets import UnusableSubnet, lacking_subnet
 from ko_tui.backend.paths.trace.gateway_check import failed_gateway_check
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.logs.messages import kube_ovn_message, parse_line
-from ko_tui.texts.i18n import N_, english, join, tr
+from ko_tui.texts.i18n import english, join, tr
 
 IPS = IP.resource
 GRACE_SECONDS = 10.0  # the time that a pod may be on its node without a network
-_REFUSABLE_STEPS = (Missing.key, "pod.written")
-_PLUGIN_STEPS = (Unbound.key, NotUp.key, "pod.started")
-_BLAMED_SUBNET_FACTS = {UnusableSubnet.key: "subnet", SubnetFull.key: "name"}  # by the key of a cause
+_REFUSABLE_STEPS = (Missing, Unwritten)
+_PLUGIN_STEPS = (Unbound, NotUp, NoPodIp)
 _CUT_OFF = (Missing, Disabled, Unbound, Misplaced, InterfaceDown, InterfaceLost, NotUp, TargetNotRequested)
 _StepReader = Callable[[], list[Finding]]
 
@@ -96,19 +124,12 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
     pod = Pod(cluster.source.get(PODS, nic.namespace, nic.name))
     nics = _nics_in_ovn(cluster, pod, nic, other_nics)
     if why := _why_not_in_ovn(nics[0]):
-        text = N_("{name} needs no port in OVN") if nic.host_network else N_("{name} has no port in OVN")
-        title = tr(text, name=nic.key)
-        advice = (
-            tr("Check the node: ko-tui why node/{node}", node=nic.node)
-            if nic.host_network and nic.node
-            else ""
-        )
-        return Report(
-            tr("{text}.", text=title),
-            [untyped_finding(Severity.INFO, "pod.outside", title, why, "", advice, facts={"name": nic.key})],
-        )
+        has_node = nic.host_network and nic.node
+        advice = tr("Check the node: ko-tui why node/{node}", node=nic.node) if has_node else ""
+        note = Finding.of((OnHostNetwork if nic.host_network else OutsideOvn)(nic.key, why, advice))
+        return Report(tr("{text}.", text=note.title), [note])
     is_new = not pod.ip and 0 < scheduled_seconds(cluster, pod) < GRACE_SECONDS
-    done: dict[Finding, Finding] = {}  # by the step without its facts: some are the same for every NIC
+    done: dict[tuple[type[Fault], str], Finding] = {}  # some steps are the same for every NIC
     messages = {component: ComponentMessages(cluster, component, pod) for component in (CONTROLLER, CNI)}
     try:
         for component, step in _steps(cluster, pod, [_with_port(pod, each) for each in nics], ahead=ahead):
@@ -117,15 +138,15 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
                 if component and not isinstance(step, Crash):
                     explained = run_check(_explained, cluster, pod, component, step, messages[component])
                     failed = [step, explained] if isinstance(explained, Crash) else explained
-                has_cause = failed[0] != step or step.facts.get("error")
-                if is_new and not has_cause and step.key in (*_REFUSABLE_STEPS, *_PLUGIN_STEPS):
+                has_cause = failed[0] != step or (isinstance(step.fault, Unplugged) and step.fault.error)
+                if is_new and not has_cause and step.fault.is_like(*_REFUSABLE_STEPS, *_PLUGIN_STEPS):
                     failed = [_still_starting(step)]
                 cause = _rated_for_pod(failed[0])
                 return Report(
                     failure_headline(nic, cause),
                     [*_without_blamed_subnet(done.values(), cause), cause, *failed[1:]],
                 )
-            done.setdefault(untyped_replace(step, facts={}), step)
+            done.setdefault((type(step.fault), step.evidence), step)
     except KoError as error:
         step = _unreadable_step(pod, error)
         return Report(failure_headline(nic, step), [*done.values(), step])
@@ -134,9 +155,7 @@ def pod_network(cluster: Cluster, nic: Endpoint, *other_nics: Endpoint, ahead: b
 
 def _still_starting(step: Finding) -> Finding:
     """Return a missing step of a new pod, for which no cause was found, as unknown."""
-    title = tr("it was scheduled only seconds ago")
-    advice = tr("Check again in a few seconds.")
-    return untyped_finding(Severity.UNKNOWN, RowState.STARTING.key, title, step.title, next_step=advice)
+    return Finding.of(JustScheduled(RowState.STARTING, step.title, tr("Check again in a few seconds.")))
 
 
 def containers_step(cluster: Cluster, nic: Endpoint) -> Finding:
@@ -144,23 +163,26 @@ def containers_step(cluster: Cluster, nic: Endpoint) -> Finding:
     pod = read_or(None, current_model(cluster).object, Pod, nic.pod_key)
     advice = tr(StartFailed.advice, namespace=nic.namespace, name=nic.name)
     state = why_not_running(pod.raw) if pod else ""
-    title = tr("its containers have not started")
-    return untyped_finding(Severity.UNKNOWN, RowState.CONTAINERS.key, title, state, next_step=advice)
+    return Finding.of(AwaitsContainers(RowState.CONTAINERS, state, advice))
 
 
 def _rated_for_pod(cause: Finding) -> Finding:
     """Return why a pod has no network as critical, even if it is only a warning for the cluster."""
-    if cause.key == NotStarted.key:  # not a network fault
+    if isinstance(cause.fault, NotStarted):  # not a network fault
         return cause
     return replace(cause, severity=Severity.CRITICAL) if cause.severity is Severity.WARNING else cause
 
 
 def _without_blamed_subnet(done: Iterable[Finding], cause: Finding) -> list[Finding]:
     """Return the steps that are done, without that of a subnet which exists but is the cause."""
-    fact = _BLAMED_SUBNET_FACTS.get(cause.key)
-    blamed = _names(cause.facts[fact]) if fact else set()
+    fault = cause.fault
+    blamed = _names(fault.subnet) if isinstance(fault, UnusableSubnet) else set()
+    if isinstance(fault, SubnetFull) and fault.is_like(SubnetFull):
+        blamed = {fault.subject.name}
     return [
-        step for step in done if step.key != NoSubnet.key or blamed.isdisjoint(_names(step.facts["name"]))
+        step
+        for step in done
+        if not (isinstance(step.fault, SubnetFound) and blamed & _names(step.fault.name))
     ]
 
 
@@ -197,22 +219,18 @@ def _with_port(pod: Pod, nic: Endpoint) -> Endpoint:
     return replace(nic, lsp=logical_port(pod.vm or nic.name, nic.namespace, nic.provider))
 
 
-def passed_step(key: str, title: str, evidence: str, **facts: str) -> Finding:
-    """Return a step that is done."""
-    return untyped_finding(Severity.OK, key, title, evidence, facts=facts)
-
-
 def brief_step(step: Finding) -> Finding:
     """Return a missing step in the few words of a row. There, one that is not about the network is a note."""
-    is_note = step.key in ("pod.node", NotStarted.key)
+    is_note = isinstance(step.fault, Unscheduled | NotStarted)
     return in_brief(replace(step, severity=Severity.INFO) if is_note else step)
 
 
 def with_effect(state: Finding) -> Finding:
     """Return the state of a row with its effect first, if it cuts the pod off: a narrow column shows only the start."""
-    is_cut_off = state.severity is Severity.CRITICAL and any(state.key == each.key for each in _CUT_OFF)
-    has_other_network = "foreign_address" in state.facts or state.facts.get("subject", "").startswith("node/")
-    if not is_cut_off or has_other_network:
+    fault = state.fault
+    if not (state.severity is Severity.CRITICAL and isinstance(fault, _CUT_OFF) and fault.is_like(*_CUT_OFF)):
+        return state
+    if isinstance(fault, PluggedByOther) or fault.subject.name.startswith("node/"):  # it has another network
         return state
     return replace(state, title=tr("no network: {cause}", cause=state.title))
 
@@ -232,7 +250,7 @@ def failure_headline(nic: Endpoint, cause: Finding) -> str:
     nic = next((other for other in nic.attached if other.key == cause.object), nic)
     if cause.severity is Severity.UNKNOWN:
         return headline(nic, tr("The network of {pod} could not be checked", pod=nic.key), cause)
-    if "foreign_address" in cause.facts:
+    if isinstance(cause.fault, PluggedByOther):
         return headline(nic, tr("{pod} is not connected to OVN", pod=nic.key), cause)
     return headline(nic, tr("{pod} has no network", pod=nic.key), cause)
 
@@ -244,7 +262,7 @@ def _unreadable_step(pod: Pod, error: KoError) -> Finding:
     """
     is_cause = isinstance(error, OvsNotReadyError) and not pod.ip
     severity = Severity.CRITICAL if is_cause else Severity.UNKNOWN
-    return untyped_finding(severity, "pod.part", error.what, next_step=error.next_step)
+    return Finding.of(StepUnread(error.what, error.next_step, severity))
 
 
 def _steps(
@@ -267,26 +285,16 @@ def _step_readers(cluster: Cluster, pod: Pod, nics: Sequence[Endpoint]) -> Itera
         yield "", partial(_address_steps, cluster, nic)
     for nic in nics:
         yield CNI, partial(_connection_steps, cluster, nic)
-    yield CNI, lambda: [_started_step(cluster, pod)]
+    yield CNI, lambda: [Finding.of(_started_step(cluster, pod))]
 
 
-def _started_step(cluster: Cluster, pod: Pod) -> Finding:
-    facts = {"node": pod.node, "address": pod.ip}
+def _started_step(cluster: Cluster, pod: Pod) -> Fault:
     if pod.ip:
-        return passed_step("pod.started", tr("Pod IP"), ", ".join(pod.ips) or pod.ip, **facts)
+        return Started(pod.node, pod.ip, ", ".join(pod.ips) or pod.ip)
     event = last_kubelet_event(cluster, pod)
     if event and event.reason == PULLING:
-        return passed_step(
-            "pod.started", tr("Sandbox"), tr("created; the kubelet is pulling an image"), **facts
-        )
-    title = tr("The kubelet on {node} reports no address for the pod", **facts)
-    effect = tr("Its containers do not start.")
-    advice = tr(
-        "Its events show the error: kubectl describe pod -n {namespace} {name}",
-        namespace=pod.namespace,
-        name=pod.name,
-    )
-    return untyped_finding(Severity.CRITICAL, "pod.started", title, "", effect, advice, facts=facts)
+        return PullsImage(pod.node, pod.ip, tr("created; the kubelet is pulling an image"))
+    return NoPodIp(pod.node, pod.namespace, pod.name)
 
 
 def _address_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
@@ -297,29 +305,14 @@ def _address_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
 def _scheduling_step(cluster: Cluster, pod: Pod, nic: Endpoint) -> Finding:
     if not nic.node:
         scheduled = pod.condition("PodScheduled")
-        why = scheduled.message if scheduled else ""
-        facts = {"name": nic.name, "namespace": nic.namespace, "why": why}
-        title = tr("{name} is not scheduled to a node", **facts)
-        advice = tr("Its events may show more: kubectl describe pod -n {namespace} {name}", **facts)
-        brief = tr("not scheduled to a node")
-        return untyped_finding(Severity.CRITICAL, "pod.node", title, why, "", advice, facts=facts).having(
-            Brief(brief)
-        )
+        fault = Unscheduled(nic.name, nic.namespace, scheduled.message if scheduled else "")
+        return Finding.of(fault, Brief(fault.text("brief")))
     try:
         node = Node(cluster.source.get(NODES, "", nic.node))
     except NotFoundError:
-        return untyped_finding(
-            Severity.CRITICAL,
-            "pod.missing_node",
-            tr("Node {node} does not exist", node=nic.node),
-            tr("the pod specifies it in spec.nodeName"),
-            next_step=tr(
-                "Recreate the pod on an existing node ({interrupts_pod}). To list the nodes: kubectl get nodes"
-            ),
-            facts={"node": nic.node},
-        )
+        return Finding.of(NoSuchNode(nic.node))
     if node.is_ready or pod.ip:  # a pod that runs keeps its network without the kubelet
-        return passed_step("pod.node", tr("Scheduled"), nic.node, node=nic.node)
+        return Finding.of(Scheduled(nic.node))
     return pod_finding(not_ready(NodeSubject.named(nic.node), node.condition("Ready")), cluster.namespace)
 
 
@@ -334,7 +327,7 @@ def _annotations(pod: Pod, nic: Endpoint) -> dict[str, str]:
 def _port_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
     ports = cluster.rows("nb", "Logical_Switch_Port", ("name", "enabled"), where=(f'name="{nic.lsp}"',)).value
     if ports:
-        return [passed_step(Missing.key, tr("Logical switch port"), nic.lsp, name=nic.key, seen=nic.lsp)]
+        return [Finding.of(PortFound(nic.key, nic.lsp))]
     variant = NotInNorthbound if any(_annotations(pod, nic).values()) else NotHandled
     written = (
         step for step in read_or((), _written_steps, cluster, pod, nic) if step.severity is Severity.OK
@@ -345,21 +338,11 @@ def _port_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
 def _written_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
     ip_objects = cluster.source.list(IPS, field_selector=f"metadata.name={nic.lsp}").items
     written = {f"ips.kubeovn.io/{nic.lsp}": ip_objects, **_annotations(pod, nic)}
-    titles = (tr("IP object"), tr("Address allocated"), tr("Routes added"))
-    steps = []
-    for title, (name, value) in zip(titles, written.items(), strict=True):
-        facts = {"name": name, "pod": nic.key, "namespace": cluster.namespace}
-        steps.append(passed_step("pod.written", title, name, **facts) if value else _unwritten_step(facts))
+    steps = [
+        Finding.of((done if value else Unwritten)(name, nic.key, cluster.namespace))
+        for done, (name, value) in zip((IpWritten, Allocated, Routed), written.items(), strict=True)
+    ]
     return sorted(steps, key=lambda step: step.severity is not Severity.OK)
-
-
-def _unwritten_step(facts: dict[str, str]) -> Finding:
-    title = tr("kube-ovn-controller has not written {name}", **facts)
-    effect = tr("kube-ovn-cni is waiting for it.")
-    advice = N_("Read its log: kubectl logs -n {namespace} -l app=kube-ovn-controller --tail=200")
-    return untyped_finding(
-        Severity.CRITICAL, "pod.written", title, "", effect, tr(advice, **facts), facts=facts
-    )
 
 
 def _subnet_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
@@ -367,8 +350,7 @@ def _subnet_steps(cluster: Cluster, pod: Pod, nic: Endpoint) -> list[Finding]:
     if problem := lacking_subnet(model, PendingPod.of(pod), pod, nic.provider):
         return [finding_of(problem, model.namespace)]
     names = ",".join(subnet_names(model, pod, nic.provider))
-    annotation = f"{nic.provider}.kubernetes.io/logical_switch"
-    return [passed_step(NoSubnet.key, tr("Subnet"), names, name=names, annotation=annotation)]
+    return [Finding.of(SubnetFound(names, f"{nic.provider}.kubernetes.io/logical_switch"))]
 
 
 def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
@@ -389,12 +371,8 @@ def _connection_steps(cluster: Cluster, nic: Endpoint) -> list[Finding]:
         if error.cause is not None and error.source != INSIDE_PODS:
             raise error.cause
     interface = bridge(model, nic.node).by_port.get(nic.lsp) if model.may_query(nic.node) else None
-    steps = (
-        [passed_step("pod.interface", tr("OVS interface"), interface.name, name=interface.name)]
-        if interface
-        else []
-    )
-    return [*steps, passed_step("pod.binding", tr("Port binding"), nic.node, port=nic.lsp, node=nic.node)]
+    steps = [Finding.of(InterfaceFound(interface.name))] if interface else []
+    return [*steps, Finding.of(Bound(nic.lsp, nic.node))]
 
 
 def _failed_step(model: Model, nic: Endpoint, problem: Problem) -> Finding:
@@ -426,20 +404,20 @@ def _explained(
         return [replace(pod_finding(problem, cluster.namespace), severity=Severity.WARNING)]
     steps = [step]
     model = current_model(cluster)
-    if step.key == Missing.key and (loss := read_or([], _database_loss, model, pod, messages)):
+    if isinstance(step.fault, Missing) and (loss := read_or([], _database_loss, model, pod, messages)):
         steps = loss
-    elif step.key in _REFUSABLE_STEPS and not _is_set_up(pod, step):
+    elif isinstance(step.fault, _REFUSABLE_STEPS) and not _is_set_up(pod, step):
         steps = read_or([], _refusal_steps, model, pod, messages.errors) or steps
-    elif step.key in _PLUGIN_STEPS and not pod.ip:
+    elif step.fault.is_like(*_PLUGIN_STEPS) and not pod.ip:
         steps = [read_or(None, _plugin_step, model, pod, messages) or step]
-    elif step.key == Unbound.key:
+    elif step.fault.is_like(Unbound):
         problems = read_or((), list, unusable_providers(model, PendingPod.of(pod), pod))
         steps = [finding_of(problem, model.namespace) for problem in problems] or steps
     try:
         notes = list(_component_down(cluster, component, messages.replicas))
     except KoError as error:
         return [*steps, _unreadable_step(pod, error)]
-    if notes and not pod.ip and (steps == [step] or "error" in steps[0].facts):
+    if notes and not pod.ip and (steps == [step] or isinstance(steps[0].fault, Refused | PluginFails)):
         steps = [notes[0], caused_by(replace(steps[0], next_step=""), notes.pop())]
     return [*steps, *notes]
 
@@ -471,41 +449,26 @@ def _plugin_step(model: Model, pod: Pod, messages: ComponentMessages) -> Finding
     error = problem.error if isinstance(problem, SetupFailed) else messages.last_error
     if step := read_or(None, failed_gateway_check, model, pod, error):
         return step
-    if not error:
-        return None
-    title = tr("The CNI plugin cannot connect the pod")
-    is_of_other_plugin = error.startswith("plugin type=") and "kube-ovn" not in error
-    advice = (
-        tr("Check the plugin that this error names.")
-        if is_of_other_plugin
-        else tr(NeverPlugged.advice, node=pod.node)
-    )
-    step = untyped_finding(
-        Severity.CRITICAL, SetupFailed.key, title, error, next_step=advice, facts={"error": error}
-    )
-    return step if is_of_other_plugin else _with_advice_of_error(step, error)
+    return Finding.of(PluginFails(error, _advice_for_error(pod, error))) if error else None
 
 
 def _is_set_up(pod: Pod, step: Finding) -> bool:
     """Return whether the controller had finished the pod, so that its errors are older than what is missing now."""
-    return step.key == Missing.key and bool(pod.ovn_annotation("routed")) and bool(pod.ip)
+    return isinstance(step.fault, Missing) and bool(pod.ovn_annotation("routed")) and bool(pod.ip)
 
 
-def _with_advice_of_error(step: Finding, line: str) -> Finding:
-    """Return a step with the advice of a known error, which a new pod would run into as well."""
+def _advice_for_error(pod: Pod, line: str) -> str:
+    """Return the advice for an error of the CNI plugin. A new pod would run into a known one as well."""
+    if line.startswith("plugin type=") and "kube-ovn" not in line:
+        return tr("Check the plugin that this error names.")
     message = parse_line(line) or kube_ovn_message(line)
     if message is None or message.weight == "info" or not message.next_step or "why" in message.values:
-        return step
-    return replace(step, next_step=message.next_step)
+        return tr(NeverPlugged.advice, node=pod.node)
+    return message.next_step
 
 
 def _component_down(cluster: Cluster, component: str, replicas: Sequence[Pod]) -> Iterator[Finding]:
     if not any(replica.is_ready for replica in replicas):
         why = next(filter(None, (why_not_running(replica.raw) for replica in replicas)), "")
-        facts = plain_facts({"name": component, "why": why, "namespace": cluster.namespace})
-        title = tr("{name} is not ready", **facts)
-        advice = tr("Check its pods: kubectl get pods -n {namespace} -o wide -l app={name}", **facts)
-        finding = untyped_finding(
-            Severity.CRITICAL, "pod.component", title, why, next_step=advice, facts=facts
-        )
+        finding = Finding.of(ComponentDown(component, why, cluster.namespace))
         yield with_pod_log(current_model(cluster), finding, component, replicas)

@@ -11,11 +11,11 @@ from ko_tui.backend.access.cluster.endpoints import Endpoint, has_own_port
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.progress import check_cancelled
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.simulator import load_simulator
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.policies.acls import DENY_ALL_GROUP
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.backend.network.policies.port_acls import AttachedAcl, PortAcls
@@ -27,14 +27,49 @@ from ko_tui.ovn.ovsdb.database import Database
 from ko_tui.ovn.row_names import POLICY_ID_KEYS, main_port_group, port_group_of
 from ko_tui.texts.i18n import N_, abbreviate, tr
 
-BLOCKED = "connection.blocked"
-UNCHECKED_POLICY = "connection.unchecked"
 MAX_NAMED = 3  # policies in a title
 _TITLES = {
     "ingress": N_("ingress restricted by {name}"),
     "egress": N_("egress restricted by {name}"),
     "both": N_("traffic restricted by {name}"),
 }
+
+
+class Restricted(Note, frozen=True):
+    """The ``policies`` limit the traffic of a pod in a ``direction``: ingress, egress or both."""
+
+    key = "connection.blocked"
+    pod: str
+    policies: Sequence[ObjectRef]
+    direction: str
+
+    @property
+    def title(self) -> str:
+        names = [f"{item.kind} {item.path}" for item in self.policies]
+        return tr(_TITLES[self.direction], name=abbreviate(names, MAX_NAMED))
+
+    @property
+    def advice(self) -> str:
+        if self.direction == "egress":
+            return tr("Check a connection: ko-tui trace {pod} DESTINATION:PORT", pod=self.pod)
+        return tr("See which sources can connect: ko-tui why {pod}:PORT", pod=self.pod)
+
+    @property
+    def owner(self) -> ObjectRef:
+        return self.policies[0]
+
+    def facts(self) -> dict[str, object]:
+        names = [
+            item.path if item.kind in POLICY_KINDS else f"{item.kind} {item.path}" for item in self.policies
+        ]
+        return {"pod": self.pod, "name": names[0], "policies": names, "direction": self.direction}
+
+
+class PolicyUnchecked(Fault, frozen=True):
+    key = "connection.unchecked"
+    severity = Severity.UNKNOWN
+    title = N_("NetworkPolicy {name} is not checked (--enable-np=false)")
+    name: str
 
 
 class PortPolicies(Struct, frozen=True):
@@ -88,7 +123,8 @@ def _policies_of(
         return PortPolicies(unchecked, tuple(selecting)) if unchecked or selecting else NO_POLICIES
     limiting = _distinct(policy for _, acl in drops for policy in _behind(acl, nic, owners, selecting))
     directions = {direction.name for direction, _ in drops}
-    note = unchecked or _note(nic, limiting, directions.pop() if len(directions) == 1 else "both")
+    way = directions.pop() if len(directions) == 1 else "both"
+    note = unchecked or Finding.of(Restricted(nic.key, limiting, way))
     return PortPolicies(note, _distinct((*limiting, *selecting)))
 
 
@@ -109,27 +145,7 @@ def _distinct(policies: Iterable[ObjectRef]) -> tuple[ObjectRef, ...]:
     return tuple({(policy.kind, policy.path): policy for policy in policies}.values())
 
 
-def _note(nic: Endpoint, policies: Sequence[ObjectRef], direction: str) -> Finding:
-    names = [item.path if item.kind in POLICY_KINDS else f"{item.kind} {item.path}" for item in policies]
-    with_kinds = [f"{item.kind} {item.path}" for item in policies]
-    advice = N_("See which sources can connect: ko-tui why {pod}:PORT")
-    if direction == "egress":
-        advice = N_("Check a connection: ko-tui trace {pod} DESTINATION:PORT")
-    return untyped_finding(
-        Severity.INFO,
-        BLOCKED,
-        tr(_TITLES[direction], name=abbreviate(with_kinds, MAX_NAMED)),
-        next_step=tr(advice, pod=nic.key),
-        facts={"pod": nic.key, "name": names[0], "policies": names, "direction": direction},
-        cause=policies[0],
-    )
-
-
 def _unchecked_policy(cluster: Cluster, endpoint: Endpoint) -> Finding | None:
     """Return a finding if a NetworkPolicy that OVN does not enforce selects an endpoint. Raises ClusterError."""
     ingress, egress = unchecked_policies(cluster, endpoint)
-    if not (ingress or egress):
-        return None
-    name = (*ingress, *egress)[0]
-    title = tr("NetworkPolicy {name} is not checked (--enable-np=false)", name=name)
-    return untyped_finding(Severity.UNKNOWN, UNCHECKED_POLICY, title, facts={"name": name})
+    return Finding.of(PolicyUnchecked((*ingress, *egress)[0])) if ingress or egress else None

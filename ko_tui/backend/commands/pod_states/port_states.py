@@ -9,11 +9,17 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.endpoints import ENDED_PHASES, Endpoint, has_own_port
 from ko_tui.backend.access.cluster.pods import CENTRAL, DEFAULT_NAMESPACE
 from ko_tui.backend.commands.pod_states.pod_network import with_effect
-from ko_tui.backend.commands.pod_states.policy_check import BLOCKED, NO_POLICIES, PoliciesByPort, PortPolicies
-from ko_tui.backend.commands.pod_states.row_state import RowState
+from ko_tui.backend.commands.pod_states.policy_check import (
+    NO_POLICIES,
+    PoliciesByPort,
+    PortPolicies,
+    Restricted,
+)
+from ko_tui.backend.commands.pod_states.row_state import InState, RowState, StateUnread
 from ko_tui.backend.commands.status.connections import PodConnections
-from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state, unverified_states
+from ko_tui.backend.commands.status.consequences import unverified_states
 from ko_tui.backend.commands.status.model import CONNECTIONS
+from ko_tui.backend.commands.status.unreached import PodLoss, lost_target, pod_state
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.doubts import StaleData
@@ -26,7 +32,6 @@ from ko_tui.backend.model.problem import Cost, Problem, Subject
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.severity import RANK, Severity
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.control_plane.summary import PLANE_SOURCES
 from ko_tui.backend.network.difference import differences_in
@@ -38,7 +43,7 @@ from ko_tui.backend.network.ports.launchers import Launcher
 from ko_tui.backend.network.ports.rows import Missing
 from ko_tui.backend.network.ports.subject import Port
 from ko_tui.ovn.effects import Effect
-from ko_tui.texts.i18n import english, tr
+from ko_tui.texts.i18n import tr
 
 NetworkStates = dict[str, Finding]
 """By the key of the endpoint."""
@@ -108,7 +113,7 @@ class EndpointChecks(Struct, frozen=True, dict=True):
         for subject, errors in self.result.unread.items():
             for error in errors:
                 if not error.node and _hides_problems(subject, error):
-                    return replace(_unread(error.source, error.reason), next_step=error.advice)
+                    return _unread(error.source, error.reason, error.advice)
         failed = (item for item in uncompared(self.result) if item.is_error)
         return next((_unread(item.kind, item.reason) for item in failed), None)
 
@@ -136,11 +141,9 @@ class EndpointChecks(Struct, frozen=True, dict=True):
                 if error.source == OPEN_VSWITCH:
                     states[error.node] = RowState.UNRECORDED.finding()
             elif error.source != INSIDE_PODS:
-                states[error.node] = RowState.NODE_UNREAD.with_details(error.reason)
+                states[error.node] = Finding.of(InState(RowState.NODE_UNREAD, error.reason))
             elif error.is_error:
-                states[error.node] = replace(
-                    RowState.INSIDE_UNREAD.with_details(error.reason), next_step=error.advice
-                )
+                states[error.node] = Finding.of(InState(RowState.INSIDE_UNREAD, error.reason, error.advice))
         return states
 
 
@@ -150,10 +153,8 @@ def _named_pod(problem: Problem) -> str | None:
     return problem.about if isinstance(problem, ObjectError) and problem.kind == "Pod" else None
 
 
-def _unread(source: str, reason: str) -> Finding:
-    return untyped_replace(
-        RowState.UNREAD.with_details(reason, name=tr(source)), facts={"name": english(source)}
-    )
+def _unread(source: str, reason: str, advice: str = "") -> Finding:
+    return Finding.of(StateUnread(RowState.UNREAD, reason, advice, name=tr(source)))
 
 
 def _hides_problems(subject: Subject | None, error: UnreadError) -> bool:
@@ -222,7 +223,7 @@ class EndpointTraces(Struct, frozen=True, dict=True):
         states: dict[str, list[Finding]] = {}
         for failure in (self.connections or PodConnections()).failures():
             earlier = states.setdefault(failure.pod, [])
-            is_explained = bool(earlier) and earlier[0].key == POD_KEYS["gateway"]
+            is_explained = bool(earlier) and lost_target(earlier[0]) == "gateway"
             if not is_explained and (state := pod_state(failure.target, failure.summary)) is not None:
                 earlier.append(state)
         return states
@@ -281,7 +282,7 @@ def _why_no_port(endpoint: Endpoint, findings: Sequence[Finding]) -> Finding | N
     has_no_port = not (endpoint.lsp or endpoint.host_network)
     if has_no_port and endpoint.ips:
         return RowState.OTHER_CNI.finding()
-    return findings[0] if findings and findings[0].key == Missing.key else None
+    return findings[0] if findings and isinstance(findings[0].fault, Missing) else None
 
 
 def _state_without_problem(endpoint: Endpoint, checks: EndpointChecks, traces: EndpointTraces) -> Finding:
@@ -312,4 +313,4 @@ def _worst(findings: Sequence[Finding]) -> Finding:
 
 def is_policy_note(state: Finding) -> bool:
     """Return whether a state only shows what a policy is meant to block."""
-    return state.severity is Severity.INFO and state.key in (BLOCKED, *POD_KEYS.values())
+    return state.severity is Severity.INFO and isinstance(state.fault, Restricted | PodLoss)

@@ -3,19 +3,10 @@
 from enum import Enum
 from functools import cache
 
-from ko_tui.backend.model.untyped import untyped_finding
-from ko_tui.texts.i18n import N_, current_language, tr
-lazy from ko_tui.backend.model.finding import Finding, plain_facts
-lazy from ko_tui.backend.model.severity import Severity
-
-CELL_TITLES = {
-    "port": N_("PORT"),
-    "gateway": N_("GATEWAY"),
-    "dns": "DNS",
-    "api": "API",
-    "policy": N_("POLICY"),
-}
-"""The column of each result that an endpoint has."""
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Finding, plain_facts
+from ko_tui.backend.model.severity import Severity
+from ko_tui.texts.i18n import N_, current_language, english
 
 
 class RowState(Enum):
@@ -43,22 +34,68 @@ class RowState(Enum):
     CONTAINERS = "network.containers", "info", N_("connected; its containers have not started")
     OLD = "connection.old", "ok", N_("checked {age}")
 
-    @property
-    def key(self) -> str:
-        return self.value[0]
+    def __init__(self, key: str, severity: str, title: str) -> None:
+        self.key = key
+        self.severity = Severity(severity)
+        self.title = title
 
     def finding(self) -> Finding:
         """Return it in the current language, as one object for all rows."""
         return _shared(self, current_language())
 
-    def with_details(self, evidence: str = "", **facts: str) -> Finding:
-        """Return it with its evidence, and with the values of its title."""
-        key, severity, title = self.value
-        return untyped_finding(
-            Severity(severity), key, tr(title, **facts), evidence, facts=plain_facts(facts)
-        )
+
+PARTLY_CHECKED = (
+    RowState.UNRECORDED,
+    RowState.NODE_UNQUERIED,
+    RowState.INSIDE_SKIPPED,
+    RowState.GUEST_SKIPPED,
+    RowState.CHECKING,
+    RowState.OLD,
+)
+"""These have no problem, but get no tick: not everything was checked, or not recently."""
+
+
+class InState(Fault, frozen=True):
+    key_titles = tuple((state.key, state.title) for state in RowState)
+    not_in_facts = ("state",)
+    state: RowState
+    evidence: str = ""
+    advice: str = ""
+
+    @property
+    def key(self) -> str:
+        return self.state.key
+
+    @property
+    def severity(self) -> Severity:
+        return self.state.severity
+
+    @property
+    def title(self) -> str:
+        return self.fill(self.state.title)
+
+
+class StateUnread(InState, frozen=True, kw_only=True):
+    key_titles = ()
+    name: str
+
+    def facts(self) -> dict[str, object]:
+        return {"name": english(self.name)}
+
+
+class StateOld(InState, frozen=True, kw_only=True):
+    key_titles = ()
+    age: str
+
+    def facts(self) -> dict[str, object]:
+        return plain_facts(super().facts())
+
+
+def row_state(finding: Finding) -> RowState | None:
+    """Return the state that a finding shows; None for a problem."""
+    return finding.fault.state if isinstance(finding.fault, InState) else None
 
 
 @cache
 def _shared(state: RowState, _language: str) -> Finding:
-    return state.with_details()
+    return Finding.of(InState(state))

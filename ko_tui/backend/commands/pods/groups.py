@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
+from ko_tui.backend.model.fault import Category
 
 GROUP_FIELDS = {
     "workload": ("namespace", "workload"),
@@ -44,7 +45,7 @@ def common_group(endpoints: Sequence[Endpoint], among: Sequence[Endpoint]) -> tu
     return min(candidates)[1:] if candidates else None
 
 
-def may_share_cause(endpoints: Sequence[Endpoint], problem_keys: Iterable[str]) -> bool:
+def may_share_cause(endpoints: Sequence[Endpoint], problems: Iterable[Category]) -> bool:
     """Return whether most of some broken endpoints have the same problem, or a node is among them."""
-    most = max(Counter(problem_keys).values(), default=0)
+    most = max(Counter(problems).values(), default=0)
     return 2 * most > len(endpoints) or any(end.kind == "node" for end in endpoints)

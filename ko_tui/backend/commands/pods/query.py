@@ -13,7 +13,7 @@ from ko_tui.backend.access.cluster.options import SessionOptions
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.pod_states.cells import PORT_UP, PodCells
 from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
-from ko_tui.backend.commands.pod_states.row_state import RowState
+from ko_tui.backend.commands.pod_states.row_state import RowState, row_state
 from ko_tui.backend.commands.pods.groups import GROUP_FIELDS, count_pods, group_key
 from ko_tui.backend.commands.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.commands.status.followed import MAX_PODS
@@ -38,7 +38,7 @@ from ko_tui.texts.i18n import N_, english, join, tr
 from ko_tui.util.arguments import OUTPUT
 
 # The states that a cancelled read causes.
-_UNREAD = (RowState.UNREAD.key, RowState.INSIDE_UNREAD.key, RowState.NODE_UNREAD.key)
+_UNREAD = (RowState.UNREAD, RowState.INSIDE_UNREAD, RowState.NODE_UNREAD)
 
 _FILTERS = N_("other filters")
 
@@ -59,7 +59,7 @@ class NetworkRow(Struct, frozen=True, kw_only=True):
     @property
     def check(self) -> str:
         """The stable key of the finding that decided the state."""
-        return self.state.key
+        return self.state.key  # type: ignore[for-output]
 
     @property
     def reason(self) -> str:
@@ -186,7 +186,7 @@ class Pods(Query[PodsResult], frozen=True):
             states |= {
                 key: replace(row, state=RowState.CANCELLED.finding())
                 for key, row in states.items()
-                if row.state.key in _UNREAD
+                if row_state(row.state) in _UNREAD
             }
         for note in _coverage_notes(survey, len(selected)):
             frontend.note(note)

@@ -8,13 +8,12 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.commands.status.advice import with_own_advice
 from ko_tui.backend.commands.status.connections import (
     TARGET_NAMES,
-    TARGET_PHRASES,
     OtherVpcDns,
     PodConnection,
     PodConnections,
-    Target,
 )
 from ko_tui.backend.commands.status.model import CONNECTIONS, Health
+from ko_tui.backend.commands.status.unreached import MAX_NAMED, Unreachable, Unverified
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import (
     Crash,
@@ -22,10 +21,10 @@ from ko_tui.backend.model.crashes import (
     without_repeated_crashes,
 )
 from ko_tui.backend.model.fault import Category
-from ko_tui.backend.model.finding import Finding, caused_by, causes_first, plain_facts
+from ko_tui.backend.model.finding import Finding, caused_by, causes_first
+from ko_tui.backend.model.findings import Merged
 from ko_tui.backend.model.problem import ObservedLoss, Problem
 from ko_tui.backend.model.severity import RANK, Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.difference import Difference, differences_in
 from ko_tui.backend.network.endpoint_problems import EndpointProblems
 from ko_tui.backend.network.harm.notes import HarmlessDifference
@@ -53,35 +52,13 @@ from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.reason import BY_ACLS, Reason
-from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
+from ko_tui.texts.i18n import abbreviate, join, plural, tr
 
-MAX_NAMED = 3  # pods in the evidence
 MAX_CAUSES = 5  # findings without a root; the pods with further causes share the last one
-# The key of a finding, by the first target that the pods do not reach.
-CLUSTER_KEYS = {"gateway": "unreachable.gateway", "dns": "unreachable.dns", "api": "unreachable.api"}
-POD_KEYS = {"gateway": "connection.gateway", "dns": "connection.dns", "api": "connection.api"}
-UNVERIFIED = "paths.unverified"
-_POD_TITLES = {
-    ("gateway", False): N_("cannot ping its gateway {destination}: {why}"),
-    ("gateway", True): N_("cannot ping its gateway {destination}: {why}"),
-    ("dns", False): N_("cannot reach DNS: {why}"),
-    ("dns", True): N_("reaches only some DNS servers: {why}"),
-    ("api", False): N_("cannot reach the API server: {why}"),
-    ("api", True): N_("reaches only some API servers: {why}"),
-}
-"""By the target, and by whether the loss is partial."""
-_HARMLESS_ROWS = (NoDhcpOptions.key, NoPortSecurity.key)
+_HARMLESS_ROWS = (NoDhcpOptions, NoPortSecurity)
 # A packet that is not routed needs none of these:
 _ROUTED_CASES = ("balancer", "gateway")
-_ROUTED_ROWS = (
-    ServiceRows.key,
-    NatRows.key,
-    EgressRows.key,
-    NotInGatewayGroup.key,
-    InOtherGatewayGroup.key,
-    NoGatewayGroup.key,
-)
-_PARTIAL_PHRASES = {**TARGET_PHRASES, "dns": N_("the DNS servers"), "api": N_("the API servers")}
+_ROUTED_ROWS = (ServiceRows, NatRows, EgressRows, NotInGatewayGroup, InOtherGatewayGroup, NoGatewayGroup)
 
 
 def with_problems(connections: PodConnections, result: CheckResult) -> PodConnections:
@@ -159,10 +136,10 @@ def _can_cause(problem: Problem, failure: PodConnection) -> bool:
     if isinstance(problem, PolicyDifference):
         return loss.flow_reason in BY_ACLS or loss.is_like(ReplyLost)
     if isinstance(problem, Difference):
-        if problem.case == "dhcp" or problem.key in _HARMLESS_ROWS:
+        if problem.case == "dhcp" or isinstance(problem, _HARMLESS_ROWS):
             return False
         is_routed = failure.target != "gateway" and loss.flow_reason is not Reason.PORT_SECURITY
-        return is_routed or not (problem.case in _ROUTED_CASES or problem.key in _ROUTED_ROWS)
+        return is_routed or not (problem.case in _ROUTED_CASES or isinstance(problem, _ROUTED_ROWS))
     return problem.is_in_flows or not isinstance(problem.subject, Nic)
 
 
@@ -195,7 +172,10 @@ def why_unfinished(connections: PodConnections) -> str | None:
 def connection_findings(connections: PodConnections, causes: Sequence[Finding] = ()) -> list[Finding]:
     """Return a finding for each group of pods that lose the same connections for the same cause."""
     roots = {
-        (cause.key, name): cause for cause in reversed(causes) for name in cause.facts.get("objects", ())
+        (cause.fault.category, name): cause
+        for cause in reversed(causes)
+        if (merged := cause.detail(Merged))
+        for name in merged.objects
     }
     return [
         _with_extent(_finding(failures, root), failures[0], connections)
@@ -230,14 +210,14 @@ def blocked_by(connections: PodConnections, kind: str, name: str) -> Iterator[Fi
 
 
 def _groups(
-    connections: PodConnections, roots: Mapping[tuple[str, str], Finding]
+    connections: PodConnections, roots: Mapping[tuple[Category, str], Finding]
 ) -> list[tuple[Finding | None, list[PodConnection]]]:
     """Return the failures that nothing intends, grouped by their root or cause, and by their targets."""
     by_pod: dict[tuple[str, Hashable, bool], list[PodConnection]] = {}
     for failure in connections.failures():
         loss = failure.summary
         if not loss.is_intended:
-            root = roots.get((loss.problem.key, loss.problem.about)) if loss.problem else None
+            root = roots.get((loss.problem.category, loss.problem.about)) if loss.problem else None
             cause = root or _cause_key(loss)
             by_pod.setdefault((failure.pod, cause, loss.is_partial), []).append(failure)
     without_gateway = {key[:2] for key, failures in by_pod.items() if failures[0].target == "gateway"}
@@ -260,73 +240,14 @@ def _cause_key(failure: ConnectionSummary) -> Hashable:
 
 
 def _finding(failures: Sequence[PodConnection], root: Finding | None) -> Finding:
-    first = failures[0].summary
     pods = list(dict.fromkeys(failure.pod for failure in failures))
     targets = list(dict.fromkeys(failure.target for failure in failures))
-    named = abbreviate(pods, MAX_NAMED)
-    facts = {"count": len(pods), "pods": named, "why": first.why, "reason": first.key}
-    facts |= {"targets": targets, "objects": pods, **first.packet}
-    finding = untyped_finding(
-        first.severity,
-        CLUSTER_KEYS[targets[0]],
-        _title(first, len(pods), targets),
-        tr("{pods}. For {pod}: {why}", **facts) if len(pods) > 1 else first.why,
-        next_step=first.advice,
-        object=pods[0],
-        facts=plain_facts(facts),
-        cause=first.cause,
-    )
+    fault = Unreachable(targets[0], failures[0].summary, pods, targets)
     if root is None:
-        return finding
-    return caused_by(replace(finding, evidence=named if len(pods) > 1 else "", next_step=""), root)
-
-
-def _title(first: ConnectionSummary, pods: int, targets: Sequence[Target]) -> str:
-    phrases = _PARTIAL_PHRASES if first.is_partial else TARGET_PHRASES
-    values = {"pod": first.request.source, "names": _either([tr(phrases[target]) for target in targets])}
-    if first.is_partial:
-        return plural(
-            pods, "{pod} reaches only some of {names}", "{count:,} pods reach only some of {names}", **values
-        )
-    return plural(pods, "{pod} cannot reach {names}", "{count:,} pods cannot reach {names}", **values)
-
-
-def _either(names: Sequence[str]) -> str:
-    if len(names) == 1:
-        return names[0]
-    return tr("{first} or {last}", first=join(", ", names[:-1]), last=names[-1])
-
-
-def pod_state(target: Target, failure: ConnectionSummary) -> Finding | None:
-    """Return a failure as the state of its pod. Of what a policy is meant to block, only DNS is worth showing."""
-    if failure.is_intended and target != "dns":
-        return None
-    cause = failure.cause or ObjectRef("", "")
-    next_hop = cause.detail.rpartition(" via ")[2] if failure.flow_reason is Reason.MISROUTED else ""
-    facts = {"why": failure.why, "hop": next_hop, "name": cause.path, **failure.packet}
-    title = _pod_title(target, failure, next_hop)
-    return untyped_finding(
-        failure.severity,
-        POD_KEYS[target],
-        tr(title, **facts),
-        "" if "{why}" in title else failure.why,
-        next_step=failure.advice,
-        facts=plain_facts(facts),
+        return Finding.of(fault)
+    return caused_by(
+        replace(Finding.of(fault), evidence=fault.named if len(pods) > 1 else "", next_step=""), root
     )
-
-
-def _pod_title(target: Target, failure: ConnectionSummary, next_hop: str) -> str:
-    if failure.is_separate:
-        return N_("its VPC has no DNS")
-    if failure.is_intended:
-        return (
-            N_("some of its DNS servers are blocked by {name}")
-            if failure.is_partial
-            else N_("DNS is blocked by {name}")
-        )
-    if next_hop and target == "dns" and not failure.is_partial:
-        return N_("cannot reach DNS: a static route diverts its queries to {hop}")
-    return _POD_TITLES[target, failure.is_partial]
 
 
 def unverified_states(connections: PodConnections) -> dict[str, Finding]:
@@ -338,15 +259,9 @@ def unverified_states(connections: PodConnections) -> dict[str, Finding]:
             # An outside server would mark every pod.
             if check.target != "api" or pod in names or pod in unread:
                 names.setdefault(pod, []).append(tr(TARGET_NAMES[check.target]))
-    title = N_("not checked: {names}")
-    return {
-        pod: untyped_finding(
-            Severity.UNKNOWN if pod in unread else Severity.INFO,
-            UNVERIFIED,
-            join(
-                ": ",
-                filter(None, (tr(title, names=join(", ", each)), unread[pod].why if pod in unread else "")),
-            ),
-        )
-        for pod, each in names.items()
-    }
+    states = {}
+    for pod, each in names.items():
+        title = tr("not checked: {names}", names=join(", ", each))
+        title = join(": ", filter(None, (title, unread[pod].why if pod in unread else "")))
+        states[pod] = Finding.of(Unverified(title, Severity.UNKNOWN if pod in unread else Severity.INFO))
+    return states

@@ -10,6 +10,7 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.findings import Merged
 from ko_tui.backend.model.session_state import TracedExplanations, state_since_refresh
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.subnets.refusals.plugin import SetupFailed
@@ -25,23 +26,26 @@ class _Checks(TracedExplanations[Finding | None]):
 
 def with_gateway_checks(cluster: Cluster, findings: Sequence[Finding]) -> list[Finding]:
     """Return the findings, with the cause in those of a failed gateway check."""
-    failed = [finding for finding in findings if finding.key == SetupFailed.key][:MAX_TRACED]
+    errors = {each: each.fault.error for each in findings if isinstance(each.fault, SetupFailed)}
+    failed = list(errors)[:MAX_TRACED]
     checks = state_since_refresh(cluster, _Checks)
     checks.keep_only(failed)
     explained = {}
     for finding in failed:
-        step = run_check(checks.of, finding, partial(read_or, None, _trace, cluster, finding))
+        step = run_check(
+            checks.of, finding, partial(read_or, None, _trace, cluster, finding, errors[finding])
+        )
         if isinstance(step, Crash):
             return [*findings, step]
         if step:
             seen = join(" ", (tr("{text}.", text=step.title), step.evidence))
-            if finding.facts["count"] > 1:
+            if (merged := finding.detail(Merged)) and merged.count > 1:
                 seen = tr("{name}: {text}", name=finding.object, text=seen)
             explained[finding] = replace(finding, evidence=seen, next_step=step.next_step, cause=step.cause)
     return [explained.get(finding, finding) for finding in findings]
 
 
-def _trace(cluster: Cluster, finding: Finding) -> Finding | None:
+def _trace(cluster: Cluster, finding: Finding, error: str) -> Finding | None:
     model = current_model(cluster)
     pod = model.object(Pod, finding.object)
-    return failed_gateway_check(model, pod, finding.facts["error"]) if pod else None
+    return failed_gateway_check(model, pod, error) if pod else None

@@ -9,13 +9,12 @@ from ko_tui.backend.access.progress import current_cancel
 from ko_tui.backend.model.checks import CheckResult
 from ko_tui.backend.model.crashes import Crash, run_check
 from ko_tui.backend.model.current import using_model
-from ko_tui.backend.model.fault import Fault
-from ko_tui.backend.model.finding import Finding, is_consequence
+from ko_tui.backend.model.fault import Category, Fault
+from ko_tui.backend.model.finding import Detail, Finding, is_consequence
 from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.session_state import TracedExplanations, state_since_refresh
 from ko_tui.backend.model.unread import UnreadError, read_or
-from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.nodes.pinger import PingerProblem
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.faults import BetweenNodes
@@ -30,21 +29,35 @@ class _Traces(TracedExplanations[Finding]):
     """The trace of each connection on which a pinger fails."""
 
 
+class PathExamined(Detail, frozen=True):
+    """The path of a pinger was traced, and a fault of this ``category`` decides it."""
+
+    category: Category
+
+    def added_to(self, facts: dict[str, object]) -> dict[str, object]:
+        return facts | {"traced": self.category.name}
+
+
 def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: CheckResult) -> list[Finding]:
     """Return the findings, with the result of a trace in the first unexplained failure of a pinger."""
     losses = {
-        (problem.key, problem.about): problem
+        (problem.category, problem.about): problem
         for problem in reversed(checked.without_explained_losses)
         if isinstance(problem, PingerProblem)
     }
     first = next(
-        (item for item in findings if (item.key, item.object) in losses and not is_consequence(item)), None
+        (
+            item
+            for item in findings
+            if (item.fault.category, item.object) in losses and not is_consequence(item)
+        ),
+        None,
     )
     traces = state_since_refresh(cluster, _Traces)
     traces.keep_only(loss.connection for loss in losses.values())
     if first is None:
         return list(findings)
-    connection = losses[first.key, first.object].connection
+    connection = losses[first.fault.category, first.object].connection
     traced = run_check(traces.of, connection, lambda: _trace(cluster, first.fault, connection))
     if isinstance(traced, Crash):
         return [*findings, traced]
@@ -74,4 +87,4 @@ def _with_trace(loss: Finding, verdict: Finding) -> Finding:
     else:
         seen = tr("No cause was found. Check the target and the physical network.")
     evidence = join(" ", filter(None, (seen, loss.evidence)))
-    return untyped_replace(loss, evidence=evidence, facts={**loss.facts, "traced": verdict.key})
+    return replace(loss, evidence=evidence).having(PathExamined(verdict.fault.category))

@@ -16,13 +16,13 @@ from ko_tui.backend.model.facts.drop_counters import NodeCounters
 from ko_tui.backend.model.facts.members import describe_unreached
 from ko_tui.backend.model.facts.nodes import CONNECTED
 from ko_tui.backend.model.facts.pinger_output import ProbeKind
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.finding import Finding, is_consequence
 from ko_tui.backend.model.findings import join_first, omitted_finding
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.row_subjects import UncomparedKind, uncompared
 from ko_tui.backend.model.severity import NOTES, RANK, Severity
 from ko_tui.backend.model.unread import UnreadError
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.control_plane.subject import PlaneSubject
 from ko_tui.backend.network.control_plane.summary import ControlPlane
 from ko_tui.backend.network.control_plane.translation import Untranslated
@@ -79,6 +79,33 @@ class ChassisHealth(Struct, frozen=True):
 
 def _is_in_log_of_node(problem: Problem) -> bool:
     return isinstance(problem, KnownError) and bool(problem.subject.node) and not problem.named
+
+
+class NotCompared(Fault, frozen=True):
+    key = "comparison.unchecked"
+    severity = Severity.SKIPPED
+    title = N_("OVN rows of {kinds}")
+    not_in_facts = ("kinds",)
+    kinds: str
+    evidence: str
+
+
+class StillUpdating(Note, frozen=True):
+    key = "comparison.in_progress"
+    count: int
+    objects: list[str]
+
+    @property
+    def title(self) -> str:
+        return plural(
+            self.count,
+            "The OVN rows of 1 object may still be updating",
+            "The OVN rows of {count:,} objects may still be updating",
+        )
+
+    @property
+    def evidence(self) -> str:
+        return join_first(self.objects, ", ")
 
 
 class Health(Struct, frozen=True):
@@ -225,22 +252,9 @@ class Health(Struct, frozen=True):
     @property
     def comparison_notes(self) -> list[Finding]:
         """What was not compared, and what is in progress. Neither changes the verdict."""
-        notes = [
-            untyped_finding(
-                Severity.SKIPPED, "comparison.unchecked", tr("OVN rows of {kinds}", kinds=kinds), reason
-            )
-            for kinds, reason in self.not_checked
-        ]
-        if objects := self.in_progress:
-            title = plural(
-                len(objects),
-                "The OVN rows of 1 object may still be updating",
-                "The OVN rows of {count:,} objects may still be updating",
-            )
-            facts = {"count": len(objects), "objects": objects}
-            seen = join_first(objects, ", ")
-            notes.append(untyped_finding(Severity.INFO, "comparison.in_progress", title, seen, facts=facts))
-        return notes
+        notes = [Finding.of(NotCompared(kinds, reason)) for kinds, reason in self.not_checked]
+        objects = self.in_progress
+        return [*notes, Finding.of(StillUpdating(len(objects), objects))] if objects else notes
 
     @property
     def empty_services(self) -> list[Problem]:

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
+from ko_tui.backend.commands.status.row_evidence import LastWrite
 from ko_tui.backend.model.ages import last_edit
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import object_of
@@ -12,9 +13,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.severity import NOTES
 from ko_tui.backend.network.control_plane.startup import PodFails
 from ko_tui.backend.network.nodes.conditions import NotReady
-from ko_tui.backend.network.objects.readiness import NatUnready, Unready
-
-_OF_CONDITIONS = (NotReady.key, Unready.key, NatUnready.key, PodFails.key)
+from ko_tui.backend.network.objects.readiness import Unready
 
 
 def with_onsets(cluster: Cluster, findings: Sequence[Finding]) -> list[Finding]:
@@ -28,14 +27,13 @@ def _changed_at(model: Model, finding: Finding) -> float:
     """Return the Unix time of the write by hand, the condition or the edit of a spec behind a finding; 0 if none."""
     if finding.cause is None or finding.severity in NOTES or is_consequence(finding):
         return 0.0
-    if "difference" in finding.facts and finding.facts.get("command") and finding.facts.get("since"):
-        return unix_time(finding.facts["since"])
+    if (write := finding.detail(LastWrite)) and write.command and write.since:
+        return unix_time(write.since)
     item = object_of(model, finding.cause.key)
     if item is None:
         return 0.0
-    conditions = filter(
-        None, map(item.condition, ("Ready", "Validated") if finding.key in _OF_CONDITIONS else ())
-    )
+    is_of_condition = isinstance(finding.fault, NotReady | Unready | PodFails)
+    conditions = filter(None, map(item.condition, ("Ready", "Validated") if is_of_condition else ()))
     is_configured = item.kind not in ("Node", "Pod")
     edited_at = (
         last_edit(item, of_spec=True)[0] if is_configured else unix_time(item.metadata.creation_timestamp)

@@ -5,15 +5,16 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.registry import KINDS
 from ko_tui.backend.access.source import EVENTS
 from ko_tui.backend.model.facts.pod_events import last_network_event
 from ko_tui.backend.model.facts.pod_messages import controller_errors, is_failed_attempt
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.finding import Detail, Finding
 from ko_tui.backend.model.session_state import Explanations, state_since_refresh
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_replace
 from ko_tui.backend.network.difference import Difference, northbound_history
 from ko_tui.backend.network.objects.subject import kubectl_command
 from ko_tui.ovn.object_ref import ObjectRef
@@ -38,6 +39,13 @@ class _Evidence(NamedTuple):
     has_history: bool = False
 
 
+class LastWrite(Detail, frozen=True):
+    """The time ``since`` which a row differs, and the ``command`` that wrote it by hand. Each is "" if unknown."""
+
+    since: str
+    command: str
+
+
 class _KnownEvidence(Explanations[_Evidence]):
     """The evidence of each difference."""
 
@@ -47,17 +55,22 @@ def with_evidence(
 ) -> list[Finding]:
     """Return the findings. The first few about differences get the evidence of their first difference."""
     state_since_refresh(cluster, _KnownEvidence).keep_only(item.identity for item in differences)
-    faults = {(item.key, item.label, item.case): item for item in reversed(differences) if item.is_fault}
+    faults = {(item.category, item.label, item.case): item for item in reversed(differences) if item.is_fault}
     explained: dict[Finding, Finding] = {}
     for finding in findings:
-        first = faults.get((finding.key, finding.object, finding.facts.get("case", "")))
+        fault = finding.fault
+        first = (
+            faults.get((fault.category, finding.object, fault.case))
+            if isinstance(fault, Difference)
+            else None
+        )
         if first is not None and len(explained) < MAX_EXPLAINED:
             explained[finding] = _add_evidence(cluster, finding, first)
     return [explained.get(finding, finding) for finding in findings]
 
 
 def _add_evidence(cluster: Cluster, finding: Finding, difference: Difference) -> Finding:
-    """Return a finding with the time of the last write (the fact ``since``), and the controller's complaint."""
+    """Return a finding with its last write, and the controller's complaint."""
     read = partial(_read_evidence, cluster, difference)
     evidence = state_since_refresh(cluster, _KnownEvidence).of(difference.identity, read)
     edited_at = "" if evidence.command else difference.changed_at  # a later edit did not make a write by hand
@@ -73,7 +86,7 @@ def _add_evidence(cluster: Cluster, finding: Finding, difference: Difference) ->
         sentences.append(tr("Not written since its objects changed at {time}", time=edited_at))
     if evidence.complaint:
         sentences.append(evidence.complaint)
-    facts = {**finding.facts, "since": written_at and max(written_at, edited_at), "command": evidence.command}
+    write = LastWrite(written_at and max(written_at, edited_at), evidence.command)
     next_step = finding.next_step
     if (
         next_step
@@ -82,7 +95,7 @@ def _add_evidence(cluster: Cluster, finding: Finding, difference: Difference) ->
         and written_at <= difference.changed_at
     ):
         next_step = _retry_advice(finding, difference.owner, is_certain=evidence.has_history)
-    return untyped_replace(finding, evidence=join(". ", sentences), next_step=next_step, facts=facts)
+    return replace(finding, evidence=join(". ", sentences), next_step=next_step).having(write)
 
 
 def _retry_advice(finding: Finding, owner: ObjectRef, *, is_certain: bool) -> str:

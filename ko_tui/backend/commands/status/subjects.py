@@ -158,7 +158,7 @@ def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> b
     if isinstance(subject, PlaneSubject | NodePart | Port):
         return False
     node = subject.name if kind == "Node" else subject.node
-    own = subject.name if kind == "Subnet" else problem.facts().get("subnet", subnet)
+    own = subject.name if kind == "Subnet" else problem.subnet or subnet
     return node not in ("", *nodes) or subnet not in ("", own)
 
 

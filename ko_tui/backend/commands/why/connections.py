@@ -8,7 +8,6 @@ from msgspec.structs import replace
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.pod_states.pod_network import passed_step
 from ko_tui.backend.commands.status.connections import (
     STEP_NAMES,
     TARGET_NAMES,
@@ -17,7 +16,7 @@ from ko_tui.backend.commands.status.connections import (
     Target,
     TargetCheck,
 )
-from ko_tui.backend.commands.status.consequences import POD_KEYS, pod_state
+from ko_tui.backend.commands.status.unreached import PodLoss, lost_target, pod_state
 from ko_tui.backend.commands.trace.unused_gateways import unused_gateway_notes
 from ko_tui.backend.commands.why.doubts import coverage_notes
 from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
@@ -163,11 +162,21 @@ def _failure(summary: ConnectionSummary, known: ConnectionSummary | None) -> Con
     return replace(summary, problem=known.problem if known else None) if summary.is_lost else None
 
 
+class PingBlocked(PodLoss, frozen=True):
+    advice = ""
+
+    @property
+    def title(self) -> str:
+        return tr("a policy blocks pings to its gateway {address}", address=self.loss.request.destination)
+
+    def facts(self) -> dict[str, object]:
+        return self.loss.packet
+
+
 def _loss_step(target: Target, failure: ConnectionSummary) -> Finding:
     """Return the finding for a loss."""
     if failure.is_intended and target == "gateway":
-        title = tr("a policy blocks pings to its gateway {address}", address=failure.request.destination)
-        return untyped_finding(Severity.INFO, POD_KEYS["gateway"], title, failure.why, facts=failure.packet)
+        return Finding.of(PingBlocked(target, failure))
     state = pod_state(target, failure)
     if state is None:
         return _reached(target, Outcome.BLOCKED, Outcome.BLOCKED.headline(failure.why))
@@ -242,7 +251,8 @@ def _logical_step(check: TargetCheck) -> Finding:
 
 
 def _reached(target: Target | Purpose, outcome: Outcome, evidence: str) -> Finding:
-    return passed_step("pod.traced", tr(STEP_NAMES[target]), evidence, target=target, outcome=outcome.value)
+    facts = {"target": target, "outcome": outcome.value}
+    return untyped_finding(Severity.OK, "pod.traced", tr(STEP_NAMES[target]), evidence, facts=facts)
 
 
 def _unverified(target: Target | Purpose, why: str, *, is_unread: bool = False) -> Finding:
@@ -260,7 +270,7 @@ def _without_consequences(steps: Sequence[Finding]) -> list[Finding]:
     """Return the steps with each cause once. If the gateway is lost, the logical path to the API is left out."""
     works = any(step.severity is Severity.OK and step.facts["target"] != "api" for step in steps)
     lacks_gateway = any(
-        step.key == POD_KEYS["gateway"] and step.severity is Severity.CRITICAL for step in steps
+        lost_target(step) == "gateway" and step.severity is Severity.CRITICAL for step in steps
     )
     repeated = _repeated_losses(steps)
     kept = [step for step in steps if not any(step is other for other in repeated)]
@@ -292,5 +302,5 @@ def _repeats(loss: Finding, earlier: Finding) -> bool:
     """Return whether a loss is an earlier one in another IP family, or follows from it."""
     if loss.key == earlier.key:
         return all(loss.facts[name] == earlier.facts[name] for name in ("pod", "reason"))
-    may_follow = earlier.key == POD_KEYS["gateway"] or loss.key == NO_WAY_OUT
+    may_follow = lost_target(earlier) == "gateway" or loss.key == NO_WAY_OUT
     return may_follow and loss.facts["why"] == earlier.facts["why"]

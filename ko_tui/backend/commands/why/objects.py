@@ -19,18 +19,16 @@ from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.ko.diagnose.checks import subnet_summary
-from ko_tui.backend.commands.pod_states.pod_network import passed_step
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.connections import STEP_NAMES, describe_counts
 from ko_tui.backend.commands.status.consequences import (
-    CLUSTER_KEYS,
-    UNVERIFIED,
     blocked_by,
     connection_findings,
     why_unfinished,
     with_problems,
 )
+from ko_tui.backend.commands.status.unreached import Unreachable, Unverified
 from ko_tui.backend.commands.why.dependencies import additions, own_first, with_additions
 from ko_tui.backend.commands.why.endpoints import ENDPOINTS
 from ko_tui.backend.commands.why.purposes import PURPOSES, purpose_finding
@@ -151,7 +149,7 @@ def check_object(
             )
         )
     faults = (check for check in checks if RANK[check.severity] < RANK[Severity.INFO])
-    worst = next(chain(faults, (check for check in checks if check.key in CLUSTER_KEYS.values())), None)
+    worst = next(chain(faults, (check for check in checks if isinstance(check.fault, Unreachable))), None)
     return Report(worst.title if worst else "", [*checks, *_description(item)])
 
 
@@ -214,12 +212,18 @@ def _connection_checks(
     for check in (check for check in traced.checks if not check.failures):
         text = tr("{counts}; only the first IP family was traced", counts=describe_counts(check))
         outcome = Outcome.NOT_CHECKED if check.unchecked else Outcome.ALLOWED
-        findings.append(passed_step("pod.traced", tr(STEP_NAMES[check.target]), text, outcome=outcome.value))
-    if why := why_unfinished(traced):
         findings.append(
             untyped_finding(
-                Severity.UNKNOWN, UNVERIFIED, tr("Some connections of its pods were not checked"), why
+                Severity.OK,
+                "pod.traced",
+                tr(STEP_NAMES[check.target]),
+                text,
+                facts={"outcome": outcome.value},
             )
+        )
+    if why := why_unfinished(traced):
+        findings.append(
+            Finding.of(Unverified(tr("Some connections of its pods were not checked"), Severity.UNKNOWN, why))
         )
     return findings
 

@@ -8,8 +8,8 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.pods import CLUSTER_DNS, NODE_DNS, Pod
 from ko_tui.backend.access.kinds.vms import VirtualMachine
-from ko_tui.backend.commands.pod_states.policy_check import BLOCKED, UNCHECKED_POLICY
-from ko_tui.backend.commands.status.consequences import POD_KEYS
+from ko_tui.backend.commands.pod_states.policy_check import PolicyUnchecked, Restricted
+from ko_tui.backend.commands.status.unreached import PodLoss
 from ko_tui.backend.commands.why.connections import NO_WAY_OUT
 from ko_tui.backend.commands.why.vm_lifecycle import lifecycle_findings
 from ko_tui.backend.commands.why.vm_notes import NOT_CONFIRMED, guest_notes
@@ -53,7 +53,6 @@ from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import N_, join, tr
 
 _RESOLVERS = {CLUSTER_DNS: N_("of the cluster"), NODE_DNS: N_("of the node")}
-_CONNECTION_KEYS = (*POD_KEYS.values(), NO_WAY_OUT, BLOCKED, UNCHECKED_POLICY)
 _IPV4_ONLY = "vm.ipv4_only"
 _DHCP_PORTS = {4: 67, 6: 547}
 
@@ -78,7 +77,7 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
             check.severity is Severity.INFO,
             check.key == NOT_CONFIRMED,
             is_up_to_guest(check),
-            check.key in _CONNECTION_KEYS,
+            isinstance(check.fault, PodLoss | Restricted | PolicyUnchecked) or check.key == NO_WAY_OUT,
         )
     )
     title = report.title.replace(nic.key, _name(nic)) if nic.is_primary else report.title

@@ -15,7 +15,7 @@ from ko_tui.backend.access.source import (
     Resource,
 )
 from ko_tui.backend.commands.status.model import DRIFT, Health
-from ko_tui.backend.commands.status.rules import passed_checks
+from ko_tui.backend.commands.status.passed import passed_checks
 from ko_tui.backend.commands.status.subjects import unread_rows
 from ko_tui.backend.model.checks import _is_in_progress
 from ko_tui.backend.model.model import Model

@@ -29,7 +29,7 @@ from ko_tui.backend.commands.status.collect import collect_health
 from ko_tui.backend.commands.status.connection_cache import current_traces
 from ko_tui.backend.commands.status.consequences import blocked_by, with_connections
 from ko_tui.backend.commands.status.followed import follow_nodes
-from ko_tui.backend.commands.status.rules import passed_checks
+from ko_tui.backend.commands.status.passed import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.fault import Fault, Passed
