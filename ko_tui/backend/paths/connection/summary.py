@@ -13,6 +13,7 @@ from ko_tui.backend.model.findings import is_of_problem, is_up_to_guest
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.severity import Severity
+from ko_tui.backend.model.unread import UnreadError
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.judge import path_outcome, unsent_outcome
 from ko_tui.backend.paths.connection.model import Connection
@@ -157,7 +158,8 @@ def like_sample(request: TraceRequest, sample: ConnectionSummary) -> ConnectionS
 def summarize_error(error: KoError) -> ConnectionSummary:
     """Return the summary of a connection that could not be planned or traced."""
     fault = unsent_fault(error)
-    return ConnectionSummary(unsent_outcome(error), fault, error.what, is_unread=isinstance(fault, NotTraced))
+    is_unread = isinstance(fault, NotTraced) or (isinstance(error, UnreadError) and error.withholds_verdict)
+    return ConnectionSummary(unsent_outcome(error), fault, error.what, is_unread=is_unread)
 
 
 def summarize_path(path: Path) -> ConnectionSummary:

@@ -29,10 +29,10 @@ class NotTraced(Unsent, frozen=True):
     key = "not_traced"
 
 
-class PlanUnread(Unsent, frozen=True, kw_only=True):
-    """A read has failed. The key is the reason for that, as a sentence."""
+class PlanUnread(Unsent, frozen=True):
+    """A read that the plan needs has failed, or is not in the snapshot."""
 
-    key: str
+    key = "not_traced"
 
 
 class NoPort(Unsent, frozen=True):
@@ -99,6 +99,6 @@ def unsent_fault(error: KoError) -> Unsent:
     """Return the fault for an error of a plan or a trace."""
     effect = Effect.STOPS if error.exit_code == 1 else Effect.MAY_STOP
     if isinstance(error, UnreadError) and error.reason:
-        return PlanUnread(error.what, error.next_step, effect, key=error.reason)
+        return PlanUnread(error.what, error.next_step, effect)
     kind = next((_FAULTS[each] for each in type(error).__mro__ if each in _FAULTS), NotTraced)
     return kind(error.what, error.next_step, effect)
