@@ -1,10 +1,10 @@
-"""Write the reference of the JSON output from its schemas, and the keys of problems from their classes."""
+"""Write the reference of the JSON output from its schemas, and the keys of findings from their classes."""
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 
+from docs.fault_keys import described_keys
 from docs.json_schemas import Schema
-from ko_tui.backend.model.problem import Problem, load_checks
 
 
 def json_blocks(schemas: Mapping[str, Schema]) -> list[str]:
@@ -14,7 +14,7 @@ def json_blocks(schemas: Mapping[str, Schema]) -> list[str]:
     types = {name: item for schema in schemas.values() for name, item in schema["$defs"].items()}
     for name, definition in sorted(types.items()):
         blocks += filter(None, [f"### {name}", definition.get("description"), _fields(definition)])
-    return [*blocks, "## Keys of problems", _problem_table()]
+    return [*blocks, "## Keys of findings", _key_table()]
 
 
 def _fields(definition: Schema) -> str:
@@ -45,18 +45,6 @@ def _type(schema: Schema) -> str:
     return str(schema.get("type", ""))
 
 
-def _problem_table() -> str:
-    load_checks()
-    titles: dict[str, str] = {}
-    for problem in sorted(_subclasses(Problem), key=lambda item: (len(item.__mro__), item.__name__)):
-        key, title = getattr(problem, "key", None), getattr(problem, "title", None)
-        if isinstance(key, str) and problem.__module__.startswith("ko_tui."):
-            titles.setdefault(key, title if isinstance(title, str) else "")
-    rows = [f"| `{key}` | {title} |" for key, title in sorted(titles.items())]
+def _key_table() -> str:
+    rows = [f"| `{key}` | {title.replace('|', r'\|')} |" for key, title in described_keys().items()]
     return "\n".join(["| Key | Title |", "|---|---|", *rows])
-
-
-def _subclasses(base: type) -> Iterator[type]:
-    for subclass in base.__subclasses__():
-        yield subclass
-        yield from _subclasses(subclass)

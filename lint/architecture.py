@@ -13,6 +13,11 @@ import grimp
 
 from lint import PACKAGE
 
+ABOVE_MODEL = ("backend/network", "backend/paths", "backend/commands", "render", "screens", "cli")
+# The keys of events are those of the keyboard, and those of fields are Kubernetes' own.
+_KEY_AND_LITERAL = re.compile(
+    r"(?!event\.|field\.)[\w.\[\]]*\.(key|reason|reason_key) (==|!=|in|not in) [({\[]?'"
+)
 REAL_TIME = (
     "access/kube/",  # the limits of sockets and processes
     "access/extended_wait.py",
@@ -118,6 +123,15 @@ def eager_fields(package: Path) -> Iterator[str]:
                 yield f"{path}:{field.lineno} loads a lazy import. Put the type of the field in quotes."
 
 
+def compared_keys(package: Path) -> Iterator[str]:
+    """Yield a message for each key or reason that is compared with a literal, above the model."""
+    for path in sorted(path for folder in ABOVE_MODEL for path in (package / folder).rglob("*.py")):
+        nodes = () if "follow" in path.parts else ast.walk(ast.parse(path.read_text()))
+        for node in nodes:
+            if isinstance(node, ast.Compare) and _KEY_AND_LITERAL.match(ast.unparse(node)):
+                yield f"{path}:{node.lineno} compares a key with a literal. Use a class, a trait or an enum."
+
+
 def own_clocks(package: Path) -> Iterator[str]:
     """Yield a message for each module of the backend that reads the time or sleeps without ``util/clock.py``."""
     for path in sorted((package / "backend").rglob("*.py")):
@@ -171,6 +185,7 @@ if __name__ == "__main__":
         *eager_packages(PACKAGE),
         *misplaced_imports(PACKAGE),
         *eager_fields(PACKAGE),
+        *compared_keys(PACKAGE),
         *own_clocks(PACKAGE),
         *fixed_numbers(PACKAGE),
         *import_cycles(),
