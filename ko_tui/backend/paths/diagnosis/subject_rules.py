@@ -29,7 +29,7 @@ from ko_tui.backend.network.nodes.daemons import (
 )
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
-from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
+from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem, needs_port
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
 from ko_tui.backend.paths.diagnosis.doubts import UnconfirmedDrop
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
@@ -135,13 +135,10 @@ def end_finding(
     return finding
 
 
-class SentFrom(Detail, frozen=True):
-    """The ``port`` of the sender of the packet that a problem affects."""
+class AtEnd(Detail, frozen=True):
+    """Whether the port that has a problem is the sender of the packet."""
 
-    port: str
-
-    def added_to(self, facts: dict[str, object]) -> dict[str, object]:
-        return facts | {"is_sender": facts.get("port") == self.port}
+    is_sender: bool
 
 
 def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding | None:
@@ -162,7 +159,8 @@ def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding |
             verdicts[problem] is None,
         ),
     )
-    return path_finding(worst, verdicts[worst], path.model.namespace).having(SentFrom(path.sender))
+    is_sender = isinstance(worst, PortProblem) and worst.subject.port == path.sender
+    return path_finding(worst, verdicts[worst], path.model.namespace).having(AtEnd(is_sender))
 
 
 def _ports(trace: TracedPacket, model: Model) -> Iterator[Port]:

@@ -9,7 +9,7 @@ from ko_tui.backend.network.ports.inside import InsidePod
 from ko_tui.backend.paths.diagnosis.flow_notes import note_text
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.route_rules import lacks_route
-from ko_tui.backend.paths.diagnosis.subject_rules import SentFrom
+from ko_tui.backend.paths.diagnosis.subject_rules import AtEnd
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.ovn.effects import Effect, Part
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Waypoint
@@ -52,8 +52,8 @@ def _waypoints(points: Sequence[Waypoint], end: Hop) -> Sequence[Waypoint]:
     """Return those that the packet passes. A pod or router that loses it is the last, and is marked as a drop."""
     finding = end.statement
     if points and isinstance(finding.fault, InsidePod):
-        sender = finding.detail(SentFrom)
-        points = points if sender and sender.port != finding.fault.subject.port else points[:1]
+        at_end = finding.detail(AtEnd)
+        points = points if at_end and not at_end.is_sender else points[:1]
     elif not points or not end.stops or not (lacks_route(finding) or points[-1].kind == "controller"):
         return points
     return [*points[:-1], replace(points[-1], kind="drop")]

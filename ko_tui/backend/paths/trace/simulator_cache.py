@@ -22,8 +22,8 @@ class CopyNote(Note, frozen=True):
     key = "southbound_copy"
     title = N_("Traced by ko-tui on a copy of the SB database from {age:.0f} s ago.")
     not_in_facts = ("age", "why")
-    age: float
-    why: str
+    age: int = 0  # the notes of two legs are equal if their texts are
+    why: str = ""
 
 
 class _LiveCopy(CopyNote, frozen=True):
@@ -43,5 +43,5 @@ def copy_notes(cluster: Cluster, why: str = "") -> list[Fault]:
     if age is None or not cluster.live:
         return []
     if why:
-        return [_InPlaceOfOvnTrace(age, why)]
-    return [(_LiveCopy if is_followed(cluster) else CopyNote)(age, why)]
+        return [_InPlaceOfOvnTrace(why=why)]
+    return [_LiveCopy() if is_followed(cluster) else CopyNote(round(age))]
