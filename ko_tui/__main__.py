@@ -11,7 +11,7 @@ import os
 import sys
 
 lazy from ko_tui.cli.entry import main as run
-lazy from ko_tui.util.lazy_imports import import_on_first_use
+lazy from ko_tui.util.lazy_imports import import_on_first_use, preload
 
 INTERRUPTED = frozenset(128 + number for number in (_signal.SIGHUP, _signal.SIGINT, _signal.SIGTERM))
 _UTF_8_OR_UNSET = ("UTF-8", "ANSI_X3.4-1968", "ASCII")  # with those of the C locale in glibc and musl
@@ -66,6 +66,7 @@ def main() -> None:
         sys.stdout.reconfigure(errors="backslashreplace")  # type: ignore[union-attr]  # a TextIOWrapper
     ignore_working_directory()
     import_on_first_use()
+    preload("ko_tui.cli.crash")  # it must work without free memory or file descriptors
     status = run()
     threading = sys.modules.get("threading")  # not loaded: there are no threads
     # After a signal, a thread may wait for a lock that the interrupted code held.

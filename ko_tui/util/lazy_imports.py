@@ -5,11 +5,10 @@ marked ``lazy`` in its module.
 """
 
 import sys
-from contextvars import ContextVar
-from importlib import import_module
+from collections import defaultdict
 
-_IS_PRELOADING = ContextVar("is_preloading", default=False)
 _LAZY_BIT = 1  # of the argument of IMPORT_NAME; see the module dis
+_postponed: defaultdict[str, list[tuple[str, tuple[str, ...]]]] = defaultdict(list)  # by importing module
 
 
 def import_on_first_use() -> None:
@@ -18,14 +17,19 @@ def import_on_first_use() -> None:
     sys.set_lazy_imports("all")
 
 
-def preload(module: str) -> None:
-    """Import a module now, with all that it imports without ``lazy``. A module that is already loaded is skipped."""
-    with _IS_PRELOADING.set(True):
-        import_module(module)
+def preload(module: str, names: tuple[str, ...] = ()) -> None:
+    """Import a module, and those of its ``names`` that are modules, with all that they import without ``lazy``."""
+    __import__(module, fromlist=names)
+    for importer in (module, *(f"{module}.{name}" for name in names)):
+        for statement in _postponed.pop(importer, ()):
+            preload(*statement)
 
 
-def _is_lazy(importer: str | None, *_: object) -> bool:
-    if importer and importer.startswith("ko_tui") and not _IS_PRELOADING.get():
-        return True
+def _is_lazy(importer: str | None, module: str, names: tuple[str, ...] | None) -> bool:
     frame = sys._getframe(1)  # the filter is not told whether the statement has the keyword
-    return bool(frame.f_code.co_code[frame.f_lasti + 1] & _LAZY_BIT)
+    if frame.f_code.co_code[frame.f_lasti + 1] & _LAZY_BIT:
+        return True
+    if not (importer and importer.startswith("ko_tui")):
+        return False
+    _postponed[importer].append((module, names or ()))
+    return True

@@ -1,5 +1,7 @@
 """The program imports its own modules on first use, and leaves other packages as they are."""
 
+import pytest
+
 from tests.support.imports import loaded_by
 
 LAZY = "from ko_tui.util.lazy_imports import import_on_first_use, preload; import_on_first_use()"
@@ -15,9 +17,10 @@ def test_a_module_of_the_program_loads_only_what_it_uses():
     assert "signal" not in loaded_by(f"{LAZY}\nimport ko_tui.cli.entry")
 
 
-def test_a_preloaded_module_loads_what_it_imports_without_lazy():
-    loaded = loaded_by(f"{LAZY}\npreload('ko_tui.cli.entry')")
-    assert "signal" in loaded
+@pytest.mark.parametrize("before", ["", "import ko_tui.cli.entry"])
+def test_a_preloaded_module_loads_what_it_imports_without_lazy(before):
+    loaded = loaded_by(f"{LAZY}\n{before}\npreload('ko_tui.cli.entry')")
+    assert {"signal", "ko_tui.util.crash_log"} <= loaded
     assert "ko_tui.app" not in loaded
 
 

@@ -28,6 +28,7 @@ from ko_tui.backend.model.finding import OnText, quiet
 from ko_tui.errors import PolicyRefusal, UsageError
 from ko_tui.texts.i18n import tr
 from ko_tui.util.files import locked
+from ko_tui.util.lazy_imports import preload
 
 
 def require_write_access(cluster: Cluster, what: str) -> None:
@@ -66,6 +67,7 @@ class TemporaryObjects:
         self._file_lock = locked(self._journal.path)
 
     def __enter__(self) -> TemporaryObjects:
+        preload(__name__)  # the removal must not depend on an import
         self._file_lock.__enter__()
         return self
 
