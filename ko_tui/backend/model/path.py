@@ -11,7 +11,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.rows import address_set
 from ko_tui.ovn.language.match_parser import ExpressionError, parse
 from ko_tui.ovn.output.trace_model import Stage
-from ko_tui.ovn.packet import Packet
+from ko_tui.ovn.packet import Packet, Protocol
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.matching import Scope, UnknownName, compile_match
 from ko_tui.ovn.versions import DEFAULT
@@ -76,6 +76,8 @@ class PacketPath(Struct, frozen=True, kw_only=True):
     sender: str
     end_nodes: tuple[str, str]  # of the source and the destination; "" for an end that is on no node
     destination: str  # the IP address that the sender's kernel routes
+    protocol: Protocol | None = None
+    destination_port: int = 0  # as sent, before any translation. A reply is a packet of its own
     last_source: str = ""  # its IP address after all translations
     receivers: Sequence[str] = ()  # the ports that the flows deliver it to
     tunnel_nodes: Sequence[str] = ()  # the nodes that it passes, in order, if tunnels connect them

@@ -9,6 +9,7 @@ from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.network.difference import differences_in
 from ko_tui.backend.network.gateways.routes import NatWithoutGateway
 from ko_tui.backend.network.nodes.devices import NicDown, NoBridgeMapping
+from ko_tui.backend.network.objects.subject import ObjectTraffic
 from ko_tui.backend.network.ports.binding import GatewayUnbound
 from ko_tui.backend.network.ports.subject import Nic
 from ko_tui.backend.network.subnets.rows.differences import NatRows
@@ -62,11 +63,13 @@ class EndpointProblems:
         return problems
 
     def inherited(self, endpoint: Endpoint) -> Sequence[Problem]:
-        """Return those of its Subnet and its Node, or of its Service."""
+        """Return those of its Subnet, its Node and the traffic of its Vpc, or of its Service."""
         if endpoint.kind == "service":
             return self._by_object.get(("Service", endpoint.title), ())
         of_subnet = self._by_object.get(("Subnet", endpoint.switch), ())
-        return [*of_subnet, *self._by_object.get(("Node", endpoint.node), ())]
+        of_vpc = self._by_object.get(("Vpc", endpoint.vpc), ())
+        of_traffic = (problem for problem in of_vpc if isinstance(problem.subject, ObjectTraffic))
+        return [*of_subnet, *self._by_object.get(("Node", endpoint.node), ()), *of_traffic]
 
     def of_exits(self, endpoint: Endpoint) -> Sequence[Problem]:
         """Return those that cut a pod off from its external gateway, its physical network or its node.

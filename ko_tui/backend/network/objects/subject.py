@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from typing import ClassVar, Self
 
+from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.ips import IP
 from ko_tui.backend.access.kinds.pods import Pod
@@ -12,7 +13,7 @@ from ko_tui.backend.model.advice import shell_command
 from ko_tui.backend.model.links import links_of
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.object_subject import ObjectSubject
-from ko_tui.backend.model.problem import Cost, ObjectKey, Problem, Subject
+from ko_tui.backend.model.problem import Cost, ObjectKey, Problem, Subject, load_checks
 from ko_tui.backend.model.unread import UnreadError
 
 OBJECT_DELAY = 2.0  # seconds in which kube-ovn-controller updates the objects that depend on a changed one
@@ -37,6 +38,18 @@ class ObjectReferences(ObjectSubject, frozen=True):
     """An object, for the checks that read the objects that it refers to."""
 
     cost = Cost.PATH
+
+
+class ObjectTraffic(ObjectSubject, frozen=True):
+    """A Subnet or Vpc, for the checks whose problems affect the packets from and to each NIC in it."""
+
+    cost = Cost.PATH
+
+    @classmethod
+    def of_nic(cls, model: Model, nic: Endpoint) -> Iterable[Self]:
+        """Return the Subnet and the Vpc of a NIC. A kind without a check is left out, and costs no request."""
+        load_checks()
+        return cls.of_objects(model, (("Subnet", nic.switch), ("Vpc", nic.vpc)), cls.cost)
 
 
 class ObjectSettings(ObjectSubject, frozen=True):

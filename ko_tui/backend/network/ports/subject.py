@@ -26,6 +26,7 @@ from ko_tui.backend.model.problem import ROW, Cost, ObjectKey, Problem, Subject
 from ko_tui.backend.model.slow_reads import SlowRead
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.subject import NodeSubject
+from ko_tui.backend.network.objects.subject import ObjectTraffic
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.texts.i18n import N_
@@ -88,7 +89,8 @@ class Nic(Port, frozen=True, cache_hash=True):
         return ObjectRef(kind, self.endpoint.name, namespace=self.endpoint.namespace)
 
     def depends_on(self, model: Model) -> Iterable[Subject]:
-        return [NodeSubject.named(self.node)] if self.node else ()
+        objects = ObjectTraffic.of_nic(model, self.endpoint)
+        return [NodeSubject.named(self.node), *objects] if self.node else objects
 
     def slow_reads(self, model: Model) -> Iterable[SlowRead]:
         if not may_enter(model, self.endpoint):

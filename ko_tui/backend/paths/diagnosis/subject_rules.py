@@ -234,6 +234,8 @@ def packet_path(trace: TracedPacket, model: Model) -> PacketPath:
         sender=trace.packet.inport,
         receivers=_receivers(trace),
         destination=trace.packet.ip_dst,
+        protocol=trace.packet.protocol,
+        destination_port=trace.packet.dst_port,
         last_source=trace.last_address("src"),
         end_nodes=(trace.source.node, _destination_node(trace, model)),
         tunnel_nodes=nodes if is_overlay and len(nodes) > 1 else (),
