@@ -9,9 +9,8 @@ from rich.cells import cell_len
 from ko_tui.backend.commands.status.connections import STEP_NAMES
 from ko_tui.backend.model.fault import Category, Fault
 from ko_tui.backend.model.finding import Finding, causes_first, is_consequence
-from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.outcome import Outcome, WithOutcome
 from ko_tui.backend.model.severity import NOTES, PASSED, Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.glyphs import glyphs
 from ko_tui.render.lines import BLANK, Line, padded, table_lines
@@ -21,6 +20,9 @@ from ko_tui.texts.i18n import tr
 from ko_tui.util.escaping import visible
 lazy from ko_tui.backend.commands.ko.diagnose.checks import SubnetSummary
 lazy from ko_tui.backend.commands.report_result import ReportResult
+lazy from ko_tui.backend.commands.why.connection_faults import PathNotChecked
+lazy from ko_tui.backend.commands.why.open_steps import OpenStep
+lazy from ko_tui.backend.network.ports.records import RecordsDiffer
 
 MAX_LISTED = 5  # if more objects have the same result, it is shown only once
 
@@ -74,7 +76,9 @@ def _objects_by_result(checks: Iterable[Finding]) -> dict[Finding, list[str]]:
     faults: dict[Category, Fault] = {}
     for check in checks:
         result = replace(check, object="")
-        if not (is_consequence(check) or "outcome" in check.facts):  # its fault names the object too
+        if not (
+            is_consequence(check) or isinstance(check.fault, WithOutcome)
+        ):  # its fault names the object too
             result = replace(result, fault=faults.setdefault(check.fault.category, check.fault), details=())
         objects.setdefault(result, []).append(check.object)
     return objects
@@ -111,19 +115,18 @@ def step_lines(steps: Sequence[Finding], width: int) -> list[Line]:
 
 def _record_lines(step: Finding) -> list[Line]:
     """Return the records of a NIC side by side."""
-    if "records" not in step.facts:
+    if not isinstance(step.fault, RecordsDiffer):
         return []
     rows = [
-        [tr(source), *(visible(value) or "-" for value in values)]
-        for source, *values in step.facts["records"]
+        [tr(source), *(visible(value) or "-" for value in values)] for source, *values in step.fault.records
     ]
-    return [[(" " * 10, ""), *line] for line in table_lines(["", *map(tr, step.facts["columns"])], rows)]
+    return [[(" " * 10, ""), *line] for line in table_lines(["", *map(tr, step.fault.columns)], rows)]
 
 
 def _as_row(step: Finding) -> Finding:
-    if step.key != "pod.unverified":
+    if not isinstance(step.fault, PathNotChecked):
         return step
-    return untyped_finding(Severity.SKIPPED, step.key, tr(STEP_NAMES[step.facts["target"]]), step.evidence)
+    return replace(step, severity=Severity.SKIPPED, title=tr(STEP_NAMES[step.fault.target]), next_step="")
 
 
 def _check_lines(check: Finding, width: int, location: str) -> list[Line]:
@@ -133,12 +136,12 @@ def _check_lines(check: Finding, width: int, location: str) -> list[Line]:
 
 
 def _passed_lines(check: Finding, title: str) -> list[Line]:
-    outcome = check.facts.get("outcome", Outcome.DELIVERED)
+    outcome = check.fault.outcome if isinstance(check.fault, WithOutcome) else Outcome.DELIVERED
     evidence = check.evidence
-    if check.severity is Severity.SKIPPED and check.key != "pod.step":
+    if check.severity is Severity.SKIPPED and not isinstance(check.fault, OpenStep):
         outcome = Outcome.NOT_CHECKED
         evidence = outcome.headline(evidence) if evidence else outcome.label
-    sign, tone = outcome_sign(Outcome(outcome)) if outcome else (glyphs().dot, "dim")
+    sign, tone = outcome_sign(outcome) if outcome else (glyphs().dot, "dim")
     lines: list[Line] = [[(f" {sign} ", tone), (visible(f"{title}  "), ""), (visible(evidence), "dim")]]
     if check.next_step and check.severity is Severity.SKIPPED:
         lines.append([(f"   {tr('next')}  ", "head"), (visible(check.next_step), "")])

@@ -5,25 +5,30 @@ from itertools import takewhile
 
 from msgspec.structs import replace
 
+from ko_tui.backend.commands.pod_states.steps import Started
 from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.commands.status.unreached import lost_target
 from ko_tui.backend.commands.whois.query import WhoisResult
-from ko_tui.backend.commands.why.connections import PATH_NOT_CHECKED
-from ko_tui.backend.commands.why.destinations import UNACCEPTED
+from ko_tui.backend.commands.why.checked_steps import AddressInside
+from ko_tui.backend.commands.why.connection_faults import PathNotChecked
+from ko_tui.backend.commands.why.destinations import Unaccepted
 from ko_tui.backend.commands.why.doubts import is_only_allowed
-from ko_tui.backend.commands.why.objects import VIEW_KEYS, ObjectReport, ServiceReport
-from ko_tui.backend.commands.why.purposes import PURPOSE
+from ko_tui.backend.commands.why.endpoints import ServiceEndpoints
+from ko_tui.backend.commands.why.open_steps import OpenStep
+from ko_tui.backend.commands.why.purposes import ObjectPurpose
 from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.commands.why.sources import SourcesResult
-from ko_tui.backend.commands.why.workloads import WORKLOAD_PODS
+from ko_tui.backend.commands.why.views import DifferingField, FailedRead, ObjectReport, ServiceReport
+from ko_tui.backend.commands.why.workloads import WorkloadPods
 from ko_tui.backend.model.advice import own_command
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.fault import Passed
+from ko_tui.backend.model.finding import Finding, NotRead
 from ko_tui.backend.model.findings import in_brief, is_of_problem
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import PASSED, RANK, Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.object_view import ObjectView
+from ko_tui.backend.network.ports.records import RecordsDiffer
 from ko_tui.backend.network.ports.subject import PortProblem
 from ko_tui.backend.network.services.endpoints import NoEndpoints
 from ko_tui.render.finding import detail_lines
@@ -44,13 +49,24 @@ from ko_tui.render.sources import port_lines, source_lines, trace_advice
 from ko_tui.render.status.signs import sign
 from ko_tui.render.trace.command import render_trace
 from ko_tui.render.whois import whois_lines
-from ko_tui.texts.i18n import english, join, tr
+from ko_tui.texts.i18n import N_, english, join, tr
 from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 
 _QUOTE_END = 80  # characters
-_IN_HEADLINE = (PURPOSE, WORKLOAD_PODS)
 _SENTENCE_START = regex(r"(?<=\.) |(?<=。)(?=.)")
+
+
+class _Setup(Passed, frozen=True):
+    """One row for several steps that are done."""
+
+    key = "pod.setup"
+    title = N_("Setup")
+    evidence: str
+
+
+class _FirstSteps(_Setup, frozen=True):
+    title = N_("Done")
 
 
 def render_why(result: WhyResult, query: Why, page: Page) -> Iterator[Block]:
@@ -61,7 +77,9 @@ def render_why(result: WhyResult, query: Why, page: Page) -> Iterator[Block]:
     sections = view_sections(view, page.text_width, is_unfolded=query.all) if view else {}
     evidence: list[Line] = []
     if view and isinstance(result, ReportResult) and result.ok is False and not query.all:
-        evidence = message_lines(view, is_cut_off=any(step.key == "pod.step" for step in result.checks))
+        evidence = message_lines(
+            view, is_cut_off=any(isinstance(step.fault, OpenStep) for step in result.checks)
+        )
         sections[MESSAGES_TITLE] = failed_read_lines(view)
         result = replace(result, checks=[_without_quote(step, view) for step in result.checks])
     yield from _checks(result, query, page, evidence)
@@ -76,7 +94,7 @@ def _without_quote(step: Finding, view: ObjectView) -> Finding:
     ends = (
         each.lines[-1][-_QUOTE_END:] for each in view.messages[:MAX_ERRORS] if each.is_error and each.lines
     )
-    is_shown = step.key == ObjectError.key and any(map(step.evidence.endswith, ends))
+    is_shown = isinstance(step.fault, ObjectError) and any(map(step.evidence.endswith, ends))
     return replace(step, evidence="") if is_shown else step
 
 
@@ -99,18 +117,25 @@ def _checks(result: WhyResult, query: Why, page: Page, messages: Sequence[Line])
 
 def _sources(result: SourcesResult, query: Why, page: Page, others: Sequence[Line]) -> list[Line]:
     """Return the endpoints, the problems and the sources. If only some endpoints fail, the sources are folded."""
-    is_empty = any(each.key == NoEndpoints.key and is_of_problem(each) for each in result.findings[:1])
+    is_empty = any(each.fault.is_like(NoEndpoints) and is_of_problem(each) for each in result.findings[:1])
     endpoints = None if is_empty else result.endpoints  # that problem states more
     causes = [
         each
         for each in result.findings
-        if is_of_problem(each) or each.key in ("unread", UNACCEPTED, *VIEW_KEYS)
+        if is_of_problem(each) or each.fault.is_like(NotRead, Unaccepted, DifferingField, FailedRead)
     ]
     sources = [
         *source_lines(result.sources, result.port, causes, lists_all=query.all),
         *port_lines(result.other_ports),
     ]
-    if endpoints and endpoints.facts.get("missed") and endpoints.facts["reached"] and not query.all:
+    state = endpoints.fault if endpoints else None
+    if (
+        isinstance(state, ServiceEndpoints)
+        and state.best
+        and state.best.missed
+        and state.reached
+        and not query.all
+    ):
         sources = text_lines(tr("--all lists the sources."), tone="dim")
     parts = (
         _endpoint_lines(result, endpoints, page.text_width) if endpoints else [],
@@ -122,7 +147,9 @@ def _sources(result: SourcesResult, query: Why, page: Page, others: Sequence[Lin
 
 def _endpoint_lines(result: SourcesResult, endpoints: Finding, width: int) -> list[Line]:
     """Return the headline of a Service. It has the sign of its outcome only if the whole result has that."""
-    outcome = Outcome(endpoints.facts.get("outcome", Outcome.NOT_CHECKED))
+    outcome = (
+        endpoints.fault.outcome if isinstance(endpoints.fault, ServiceEndpoints) else Outcome.NOT_CHECKED
+    )
     is_verdict = endpoints.severity is not Severity.INFO and outcome.works == result.ok
     glyph, tone = outcome_sign(outcome) if is_verdict else sign(Severity.INFO)
     return [
@@ -134,7 +161,7 @@ def _endpoint_lines(result: SourcesResult, endpoints: Finding, width: int) -> li
 def _with_setup_folded(result: ReportResult) -> ReportResult:
     """Return a pod's result with one row for the steps up to its address, if all of these are done."""
     passed = [step for step in result.checks if step.severity is Severity.OK]
-    ends = [index for index, step in enumerate(passed) if step.key in ("pod.started", "pod.inside")]
+    ends = [index for index, step in enumerate(passed) if isinstance(step.fault, Started | AddressInside)]
     if not ends:
         return result
     setup = passed[: ends[-1] + 1]
@@ -145,19 +172,16 @@ def _with_setup_folded(result: ReportResult) -> ReportResult:
         node=setup[0].evidence,
     )
     others = (step for step in result.checks if step not in setup)
-    return replace(result, checks=[untyped_finding(Severity.OK, "pod.setup", tr("Setup"), text), *others])
+    return replace(result, checks=[Finding.of(_Setup(text)), *others])
 
 
 def _with_done_steps_folded(result: ReportResult) -> ReportResult:
     """Return a pod's result with one row for the steps before a failed one, so that this fits on a small screen."""
-    done = list(takewhile(lambda step: step.key != "pod.step", result.checks))
+    done = list(takewhile(lambda step: not isinstance(step.fault, OpenStep), result.checks))
     if not 1 < len(done) < len(result.checks) or any(step.severity is not Severity.OK for step in done):
         return result
     text = tr("the first {count} steps of its setup on {node}", count=len(done), node=done[0].evidence)
-    return replace(
-        result,
-        checks=[untyped_finding(Severity.OK, "pod.setup", tr("Done"), text), *result.checks[len(done) :]],
-    )
+    return replace(result, checks=[Finding.of(_FirstSteps(text)), *result.checks[len(done) :]])
 
 
 def _report(
@@ -167,10 +191,14 @@ def _report(
     checks = [
         step
         for step in result.checks
-        if step.key not in _IN_HEADLINE or step.title not in result.title or step.next_step
+        if not isinstance(step.fault, ObjectPurpose | WorkloadPods)
+        or step.title not in result.title
+        or step.next_step
     ]
     problems = [
-        step for step in checks if RANK[step.severity] < RANK[Severity.INFO] and step.key != PATH_NOT_CHECKED
+        step
+        for step in checks
+        if RANK[step.severity] < RANK[Severity.INFO] and not isinstance(step.fault, PathNotChecked)
     ]
     steps = list(_with_causes_once(step for step in checks if step not in problems))
     problems = list(_without_repeats(problems, result.title))
@@ -214,7 +242,7 @@ def _with_causes_once(steps: Iterable[Finding]) -> Iterator[Finding]:
 
 def _joined_title(result: ReportResult, fault: Finding) -> str:
     """Return one title for the headline and the first problem; "" if they state different things."""
-    if "records" in fault.facts:
+    if isinstance(fault.fault, RecordsDiffer):
         return ""
     brief = in_brief(fault).title
     if fault.title in result.title:  # after the title, the brief cause would repeat the evidence
@@ -234,7 +262,7 @@ def _verdict(result: ReportResult, title: str) -> Line:
 
 def _next_step(result: ReportResult, page: Page) -> list[Line]:
     """Return how to check what only a connection has, for a pod without a problem."""
-    unchecked = [step for step in result.checks if step.key == PATH_NOT_CHECKED and step.next_step]
+    unchecked = [step for step in result.checks if isinstance(step.fault, PathNotChecked) and step.next_step]
     if result.ok is None and unchecked:
         return spaced(text_lines(unchecked[0].next_step, tone="dim"))
     if page.is_screen or not (result.ok and result.source):

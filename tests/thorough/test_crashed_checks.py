@@ -14,7 +14,7 @@ from ko_tui.backend.commands.status import rules as status_rules
 from ko_tui.backend.commands.status.overview import read_overview
 from ko_tui.backend.commands.status.passed import passed_checks
 from ko_tui.backend.commands.why.sources import SourcesResult
-from ko_tui.backend.model.crashes import CRASHED, Crash, run_check
+from ko_tui.backend.model.crashes import Crash, Crashed, run_check
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.paths.diagnosis import places
@@ -48,7 +48,7 @@ def errors() -> Iterator[list[Exception]]:
 
 
 def assert_one_crash(result: Result) -> None:
-    (crash,) = [finding for finding in result.findings if finding.key == CRASHED]
+    (crash,) = [finding for finding in result.findings if finding.key == Crashed.key]
     assert crash.severity is Severity.UNKNOWN
     assert Path(crash.facts["report"]).read_text().count("ValueError: private text") == 1
     assert "private text" not in str(to_json(result))
@@ -128,7 +128,7 @@ def test_no_source_reaches_a_service_by_a_crashed_trace(
 def test_no_pod_has_a_tick(demo: EditableDemo, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("ko_tui.backend.network.gateways.routes.router_rows", fail)
     states = read_states(demo.open(), only={"default/dhcp-pod", "vpc2/tenant-b"})
-    assert states["default/dhcp-pod"].key == CRASHED
+    assert states["default/dhcp-pod"].key == Crashed.key
     assert states["vpc2/tenant-b"].severity is Severity.CRITICAL
 
 
@@ -146,7 +146,7 @@ def test_a_missing_part_is_not_taken_for_a_fault(
     before = keys(collect.collect_health(demo.open()).findings)
     monkeypatch.setattr(f"{collect.__name__}.{part}", fail)
     health = collect.collect_health(demo.open())
-    assert keys(health.findings) - before == {CRASHED}
+    assert keys(health.findings) - before == {Crashed.key}
     assert not health.not_read
 
 
@@ -166,7 +166,9 @@ def test_refreshes_write_one_report(
     session = demo.open()
     for _ in range(3):
         entries = assess(read_overview(session), StatusObservations()).entries
-        assert [entry.check.key for entry in entries if entry.check.severity is Severity.UNKNOWN] == [CRASHED]
+        assert [entry.check.key for entry in entries if entry.check.severity is Severity.UNKNOWN] == [
+            Crashed.key
+        ]
     assert len(errors) == 3
     assert crash_log_path().read_text().count("Traceback") == 1
 

@@ -14,7 +14,6 @@ from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_
 from ko_tui.util.crash_log import append_traceback, crash_log_path
 
-CRASHED = "check.crashed"
 _collectors: ContextVar[tuple[list[Crash], ...]] = ContextVar("crash collectors", default=())
 _lock = threading.Lock()
 _reports: dict[tuple[str, str], str] = {}  # the path, by the type and the place of the exception
@@ -23,7 +22,7 @@ _reports: dict[tuple[str, str], str] = {}  # the path, by the type and the place
 class Crashed(Fault, frozen=True):
     """A check raised. Only the ``report`` has the message of the exception, which may contain secrets."""
 
-    key = CRASHED
+    key = "check.crashed"
     severity = Severity.UNKNOWN
     title = N_("A check crashed; see {report}")
     evidence = N_("{error} in {place}")

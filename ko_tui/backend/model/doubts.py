@@ -69,8 +69,7 @@ def may_differ_from_nodes(cluster: Cluster) -> bool:
 
 def doubts_among(findings: Iterable[Finding]) -> list[Finding]:
     """Return the findings that put a whole result in doubt: stale data, missing endpoints, or a crashed check."""
-    keys = StaleData.key, IncompleteInventory.key, Crashed.key  # the summary of a trace repeats such a key
-    return [finding for finding in findings if finding.key in keys]
+    return [each for each in findings if each.fault.is_like(StaleData, IncompleteInventory, Crashed)]
 
 
 def _stale_reasons(cluster: Cluster, name: DatabaseName) -> Iterator[str]:

@@ -12,6 +12,7 @@ from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Detail, Finding, NotRead, caused_by, plain_facts
 from ko_tui.backend.model.problem import DaemonProblem, LoggedError, Problem
 from ko_tui.backend.model.severity import SEVERITY_OF, Severity
+from ko_tui.backend.model.traits import Trait
 from ko_tui.backend.model.unread import SkippedError, UnreadError, omitted_by_strict_mode
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.ovn.effects import Effect
@@ -19,8 +20,6 @@ from ko_tui.texts.i18n import N_, english, join, tr
 
 MAX_NAMES = 10  # objects that one finding lists
 MAX_LOGS = 2  # that one finding quotes
-
-UP_TO_GUEST = "is_up_to_guest"  # the fact that settings inside a guest may make up for a problem
 
 
 class Merged(Detail, frozen=True):
@@ -155,12 +154,13 @@ def path_finding(problem: Problem, verdict: Effect | None, namespace: str) -> Fi
 
 def is_of_problem(finding: Finding) -> bool:
     """Return whether a finding is about a subject, and not about a packet itself."""
-    return "subject" in finding.facts
+    return isinstance(finding.fault, Problem) or finding.has(Trait.OF_PROBLEM)
 
 
 def is_up_to_guest(finding: Finding) -> bool:
     """Return whether the effect of a problem depends on the guest of a VM. A certain loss outranks it."""
-    return bool(finding.facts.get(UP_TO_GUEST))
+    merged = finding.detail(Merged)
+    return merged is not None and merged.problems[0].is_up_to_guest
 
 
 class SourceUnread(NotRead, frozen=True):

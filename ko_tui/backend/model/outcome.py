@@ -4,6 +4,7 @@ from enum import StrEnum
 from functools import cached_property
 
 from ko_tui.backend.access.kinds.registry import CLUSTER_POLICY_KINDS
+from ko_tui.backend.model.fault import Fault
 from ko_tui.ovn.object_ref import ManualRule, ObjectRef
 from ko_tui.ovn.reason import Reason
 from ko_tui.texts.i18n import tr
@@ -77,3 +78,11 @@ def is_rule_of_policy(row: ObjectRef) -> bool:
     """Return whether the packets that a northbound row drops count as blocked."""
     reason = Reason.ACL if row.kind == "ACL" else Reason.POLICY
     return not isinstance(row, ManualRule) and is_blocked_by_policy(reason, row.owner)
+
+
+class WithOutcome(Fault, frozen=True):
+    """A check or a step whose row has the sign of an outcome."""
+
+    @property
+    def outcome(self) -> Outcome | None:
+        raise NotImplementedError

@@ -8,7 +8,7 @@ from ipaddress import ip_network
 from typing import Any, Literal
 
 from ko_tui.backend.access.cluster.options import SessionOptions
-from ko_tui.backend.model.crashes import CRASHED
+from ko_tui.backend.model.crashes import Crashed
 from tests.support.generated_faults.agreement import Answers, ask_all, disagreements
 from tests.support.generated_faults.claims import (
     Statement,
@@ -71,7 +71,7 @@ def judge_health(lab: RunningLab, state: State, run: Callable[..., Answer]) -> I
         alarms = [item for item in findings if item["severity"] in ("critical", "warning")]
         is_unfounded = bool(answer.status) and not (state.changes or alarms)
         grade: HealthGrade = "not checked" if answer.status == 3 else "right"
-        if "findings" not in answer.document or any(item["key"] == CRASHED for item in findings):
+        if "findings" not in answer.document or any(item["key"] == Crashed.key for item in findings):
             grade = "error"
         elif is_unfounded or any(_is_false(lab, alarm, layers) for alarm in alarms):
             grade = "false alarm"

@@ -9,7 +9,8 @@ from msgspec.structs import replace
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import ApiUnavailableError, Listing, Resource
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
-from ko_tui.backend.commands.why.query import Why, explain_network
+from ko_tui.backend.commands.why.pod import explain_network
+from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
 from ko_tui.backend.model.severity import PASSED

@@ -13,8 +13,8 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.unmet_settings import UnmetSetting
-from ko_tui.backend.commands.why.objects import DIFFERING_FIELD, ObjectReport
 from ko_tui.backend.commands.why.query import Why
+from ko_tui.backend.commands.why.views import DifferingField, ObjectReport
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.names.kinds import LAST_APPLIED
@@ -156,7 +156,7 @@ def test_a_trace_notes_the_fields_on_its_path(words: str, field: str) -> None:
 
 def test_a_pod_with_another_mtu_does_not_pass() -> None:
     result = Why("shop/sized").run(ChangedCluster(str(FOLDER / "second-external-subnet.kosnap")).session)
-    assert (result.ok, result.findings[0].key) == (False, DIFFERING_FIELD)
+    assert (result.ok, result.findings[0].key) == (False, DifferingField.key)
 
 
 @pytest.fixture
@@ -199,7 +199,9 @@ def test_a_failed_read_is_told_from_an_unknown_field(gateways: ChangedCluster) -
 
 def test_an_eip_is_not_blamed_for_the_route_of_its_gateway(gateways: ChangedCluster) -> None:
     findings = Why("second").run(gateways.session).findings
-    assert [each.cause.name for each in findings if each.key == DIFFERING_FIELD and each.cause] == ["second"]
+    assert [each.cause.name for each in findings if each.key == DifferingField.key and each.cause] == [
+        "second"
+    ]
 
 
 def test_an_annotation_of_the_workload_has_no_effect(cluster: ChangedCluster) -> None:
@@ -226,7 +228,7 @@ def test_an_annotation_of_the_workload_has_no_effect(cluster: ChangedCluster) ->
 def test_a_subnet_with_its_own_problem_is_not_buried_in_a_diagnosis(cluster: ChangedCluster) -> None:
     cluster.patch_object("Subnet", "basic", spec={"enableDHCP": True})
     findings = Why("subnet/basic").run(cluster.session).findings
-    assert {finding.object or finding.key for finding in findings} == {"basic", DIFFERING_FIELD}
+    assert {finding.object or finding.key for finding in findings} == {"basic", DifferingField.key}
 
 
 def test_a_trace_notes_an_affinity_that_the_rows_lack() -> None:

@@ -8,8 +8,8 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import MAX_LOG_BYTES
-from ko_tui.backend.commands.why.objects import FAILED_READ, ObjectReport
 from ko_tui.backend.commands.why.query import Why
+from ko_tui.backend.commands.why.views import FailedRead, ObjectReport
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_log
 from ko_tui.backend.model.model import Model
@@ -124,7 +124,7 @@ def test_an_object_does_not_pass_if_its_logs_cannot_be_read(monkeypatch: pytest.
     cluster = ChangedCluster().session
     monkeypatch.setattr(uncached(cluster), "logs", fail)
     result = Why("vpc/ovn-cluster").run(cluster)
-    assert result.ok is None and FAILED_READ in {finding.key for finding in result.findings}
+    assert result.ok is None and FailedRead.key in {finding.key for finding in result.findings}
 
 
 @pytest.mark.sample(cases=1)

@@ -9,13 +9,15 @@ from ko_tui.backend.access.snapshot.source import demo_path
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.whois.query import Whois
+from ko_tui.backend.commands.why.connection_faults import NoWayOut
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.commands.why.vm import with_guest
 from ko_tui.backend.model.finding import Finding, Report
 from ko_tui.backend.model.names.lookup import find_source, find_subject
+from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import PASSED, Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.ports import guest_problems as problems
+from ko_tui.backend.paths.connection.summary import ConnectionSummary
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.objects import set_flag
 from tests.support.examples.ports import NODE, OTHER
@@ -259,7 +261,7 @@ def test_only_the_agent_confirms_an_offer(cluster: ChangedCluster, source: dict[
 
 def test_certain_loss_decides_the_headline(cluster: ChangedCluster) -> None:
     make_vm(cluster, PLAIN, TAP)
-    loss = untyped_finding(Severity.WARNING, "connection.outside", "lost")
+    loss = Finding.of(NoWayOut(ConnectionSummary(Outcome.FAILS), "203.0.113.1", Severity.WARNING))
     assert with_guest(cluster.session, nic_of(cluster).endpoint, Report("Lost.", [loss])).title == "Lost."
 
 

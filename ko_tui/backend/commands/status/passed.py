@@ -7,7 +7,7 @@ from ko_tui.backend.commands.status.connections import TARGET_PHRASES, TargetChe
 from ko_tui.backend.commands.status.model import CHASSIS, PORTS, Health
 from ko_tui.backend.model.fault import Passed
 from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.outcome import Outcome
+from ko_tui.backend.model.outcome import Outcome, WithOutcome
 from ko_tui.backend.model.problem import Problem
 from ko_tui.backend.model.row_subjects import uncompared
 from ko_tui.backend.model.severity import Severity
@@ -80,10 +80,11 @@ class PortsBound(Passed, frozen=True):
     evidence = N_("all bound to a node")
 
 
-class TargetReached(Passed, frozen=True):
+class TargetReached(Passed, WithOutcome, frozen=True):
     """No pod fails in a ``check``. If it does not cover all pods, the evidence accounts for the others."""
 
     key_titles = tuple((f"unreachable.{target}", title) for target, title in _REACHED.items())
+    outcome = Outcome.ALLOWED
     check: TargetCheck
 
     @property
@@ -101,7 +102,7 @@ class TargetReached(Passed, frozen=True):
         return describe_counts(self.check)
 
     def facts(self) -> dict[str, object]:
-        return {"reached": self.check.reached, "total": self.check.traced, "outcome": Outcome.ALLOWED.value}
+        return {"reached": self.check.reached, "total": self.check.traced, "outcome": self.outcome}
 
 
 class TargetPartlyChecked(TargetReached, frozen=True):

@@ -9,22 +9,26 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.question import fresh_facts
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.status.connections import (
-    STEP_NAMES,
     TARGET_NAMES,
-    TARGET_PHRASES,
     PodConnections,
     Target,
     TargetCheck,
 )
-from ko_tui.backend.commands.status.unreached import PodLoss, lost_target, pod_state
 from ko_tui.backend.commands.trace.unused_gateways import unused_gateway_notes
+from ko_tui.backend.commands.why.connection_faults import (
+    NoWayOut,
+    PathNotChecked,
+    PingBlocked,
+    Reached,
+    TargetLost,
+)
 from ko_tui.backend.commands.why.doubts import coverage_notes
 from ko_tui.backend.commands.why.needs import NeededConnection, PodNeeds, Purpose
+from ko_tui.backend.commands.why.step_order import without_consequences
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.finding import Finding, quiet
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding, untyped_replace
 from ko_tui.backend.paths.connection.faults import NoRoute
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
@@ -36,11 +40,9 @@ from ko_tui.backend.paths.hops import Hop
 from ko_tui.errors import KoError
 from ko_tui.ovn.effects import Basis, Part
 from ko_tui.ovn.packet import split_port
-from ko_tui.texts.i18n import english, join, tr
+from ko_tui.texts.i18n import join, tr
 lazy from ko_tui.backend.commands.trace.probe import with_probe
 
-NO_WAY_OUT = "connection.outside"
-PATH_NOT_CHECKED = "pod.unverified"
 _WITHOUT_ROUTE = (NoRouteInVpc, NoRouter, NoRoute)
 _WITHOUT_SNAT = (NoRouterSnat, UnusedNat)  # the reply needs a route outside of the cluster
 
@@ -94,7 +96,7 @@ def connection_steps(
     steps += (note for note in notes if isinstance(note.fault, BetweenNodes))
     steps += _unready_gateways(cluster, results)
     can_probe = cluster.live and not probe and any(each.may_probe for each in needed)
-    return _without_consequences(list(map(_with_probe_advice, steps)) if can_probe else steps)
+    return without_consequences(list(map(_with_probe_advice, steps)) if can_probe else steps)
 
 
 def _unready_gateways(cluster: Cluster, results: Sequence[Connection | KoError]) -> Iterator[Finding]:
@@ -106,7 +108,7 @@ def _unready_gateways(cluster: Cluster, results: Sequence[Connection | KoError])
 def _with_probe_advice(step: Finding) -> Finding:
     return (
         replace(step, next_step=tr("Use --probe to test it with real packets."))
-        if step.key == PATH_NOT_CHECKED
+        if isinstance(step.fault, PathNotChecked)
         else step
     )
 
@@ -162,40 +164,13 @@ def _failure(summary: ConnectionSummary, known: ConnectionSummary | None) -> Con
     return replace(summary, problem=known.problem if known else None) if summary.is_lost else None
 
 
-class PingBlocked(PodLoss, frozen=True):
-    advice = ""
-
-    @property
-    def title(self) -> str:
-        return tr("a policy blocks pings to its gateway {address}", address=self.loss.request.destination)
-
-    def facts(self) -> dict[str, object]:
-        return self.loss.packet
-
-
 def _loss_step(target: Target, failure: ConnectionSummary) -> Finding:
     """Return the finding for a loss."""
-    if failure.is_intended and target == "gateway":
+    if not failure.is_intended or target == "dns":
+        return Finding.of(TargetLost(target, failure))
+    if target == "gateway":
         return Finding.of(PingBlocked(target, failure))
-    state = pod_state(target, failure)
-    if state is None:
-        return _reached(target, Outcome.BLOCKED, Outcome.BLOCKED.headline(failure.why))
-    return untyped_replace(
-        state,
-        next_step=advice_for_loss(failure),
-        facts={**state.facts, "reason": failure.key, "why": english(failure.why)},
-        cause=failure.cause,
-    )
-
-
-def advice_for_loss(failure: ConnectionSummary) -> str:
-    """Return how to fix a loss, and a command that Enter can open: the fix's own, or the trace."""
-    fix = failure.fix
-    if not failure.request.destination or "ko-tui " in english(fix):
-        return fix
-    if fix and not english(fix).endswith("."):
-        fix = tr("{text}.", text=fix)
-    return join(" ", filter(None, (fix, failure.trace_advice)))
+    return _reached(target, Outcome.BLOCKED, failure.why)
 
 
 def _outside_steps(followed: Sequence[_Followed]) -> Iterator[Finding]:
@@ -207,21 +182,8 @@ def _outside_steps(followed: Sequence[_Followed]) -> Iterator[Finding]:
         others = [each._replace(limit=join("; ", filter(None, (each.limit, note)))) for each in others]
     yield from _other_steps("outside", others)
     for each in lost:
-        summary = each.summary
-        yield untyped_finding(
-            Severity.INFO if each.is_unrouted or summary.outcome is Outcome.BLOCKED else Severity.WARNING,
-            NO_WAY_OUT,
-            tr("cannot reach external addresses such as {address}", address=each.address),
-            summary.why,
-            next_step=summary.advice,
-            facts={
-                "pod": each.needed.nic.key,
-                "destination": each.address,
-                "reason": summary.key,
-                "why": english(summary.why),
-            },
-            cause=summary.cause,
-        )
+        is_note = each.is_unrouted or each.summary.outcome is Outcome.BLOCKED
+        yield Finding.of(NoWayOut(each.summary, each.address, Severity.INFO if is_note else Severity.WARNING))
 
 
 def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Iterator[Finding]:
@@ -237,70 +199,19 @@ def _other_steps(target: Target | Purpose, followed: Sequence[_Followed]) -> Ite
             )
             yield _unverified(target, summary.why, is_unread=summary.is_unread or is_inside)
     for (outcome, limit), addresses in alike.items():
-        text = join("; ", filter(None, (", ".join(addresses), limit)))
-        yield _reached(target, outcome, outcome.headline(text))
+        yield _reached(target, outcome, join("; ", filter(None, (", ".join(addresses), limit))))
 
 
 def _logical_step(check: TargetCheck) -> Finding:
     worst = min(check.results.values(), key=lambda summary: summary.outcome.rank)
     if not worst.works:
         return _unverified(check.target, worst.why, is_unread=worst.is_unread)
-    return _reached(
-        check.target, worst.outcome, worst.outcome.headline(worst.why) if worst.why else worst.outcome.label
-    )
+    return _reached(check.target, worst.outcome, worst.why)
 
 
-def _reached(target: Target | Purpose, outcome: Outcome, evidence: str) -> Finding:
-    facts = {"target": target, "outcome": outcome.value}
-    return untyped_finding(Severity.OK, "pod.traced", tr(STEP_NAMES[target]), evidence, facts=facts)
+def _reached(target: Target | Purpose, outcome: Outcome, text: str) -> Finding:
+    return Finding.of(Reached(target, outcome, outcome.headline(text) if text else outcome.label))
 
 
 def _unverified(target: Target | Purpose, why: str, *, is_unread: bool = False) -> Finding:
-    name = tr("external addresses") if target == "outside" else tr(TARGET_PHRASES[target])
-    return untyped_finding(
-        Severity.UNKNOWN if is_unread else Severity.INFO,
-        PATH_NOT_CHECKED,
-        tr("The path to {name} was not checked", name=name),
-        why,
-        facts={"target": target},
-    )
-
-
-def _without_consequences(steps: Sequence[Finding]) -> list[Finding]:
-    """Return the steps with each cause once. If the gateway is lost, the logical path to the API is left out."""
-    works = any(step.severity is Severity.OK and step.facts["target"] != "api" for step in steps)
-    lacks_gateway = any(
-        lost_target(step) == "gateway" and step.severity is Severity.CRITICAL for step in steps
-    )
-    repeated = _repeated_losses(steps)
-    kept = [step for step in steps if not any(step is other for other in repeated)]
-    if lacks_gateway:
-        kept = [step for step in kept if step.facts.get("target") != "api"]
-    if works or not lacks_gateway:
-        shown = {step.key for step in kept}
-        kept += {
-            step.key: as_consequence(step) for step in reversed(repeated) if step.key not in shown
-        }.values()
-    return list(dict.fromkeys(kept))
-
-
-def as_consequence(loss: Finding) -> Finding:
-    """Return a loss without the cause and the advice that an earlier step has."""
-    return replace(loss, evidence=tr("See the cause above."), next_step="")
-
-
-def _repeated_losses(steps: Sequence[Finding]) -> list[Finding]:
-    losses = [step for step in steps if "reason" in step.facts]
-    return [
-        step
-        for index, step in enumerate(losses)
-        if any(_repeats(step, earlier) for earlier in losses[:index])
-    ]
-
-
-def _repeats(loss: Finding, earlier: Finding) -> bool:
-    """Return whether a loss is an earlier one in another IP family, or follows from it."""
-    if loss.key == earlier.key:
-        return all(loss.facts[name] == earlier.facts[name] for name in ("pod", "reason"))
-    may_follow = lost_target(earlier) == "gateway" or loss.key == NO_WAY_OUT
-    return may_follow and loss.facts["why"] == earlier.facts["why"]
+    return Finding.of(PathNotChecked(target, why, Severity.UNKNOWN if is_unread else Severity.INFO))

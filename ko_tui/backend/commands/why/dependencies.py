@@ -7,12 +7,16 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
+from ko_tui.backend.commands.pod_states.steps import ComponentDown
 from ko_tui.backend.commands.report_result import ReportResult, report_result
-from ko_tui.backend.model.finding import Finding, Report
+from ko_tui.backend.commands.why.connection_faults import losses_in
+from ko_tui.backend.model.dependencies import created_by
+from ko_tui.backend.model.finding import CausedBy, Finding, Report, is_consequence
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.problem import Capability, Problem
+from ko_tui.backend.model.problem import Capability, Cost, ObjectKey, Problem
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.network.dependency_checks import RelatedProblems, first_findings
+from ko_tui.backend.network.dependency_checks import RelatedProblems, first_findings, related_problems
+from ko_tui.backend.network.messages.errors import ObjectError
 from ko_tui.backend.network.objects.subject import needs_network
 from ko_tui.texts.i18n import tr
 
@@ -52,18 +56,21 @@ def additions(
 def _unstated_roots(related: RelatedProblems, stated: Sequence[Finding]) -> list[Problem]:
     """Return the first causes, except those that are stated as another check has seen them."""
     shown = _stated_problems(related, stated)
-    components = {finding.facts["name"] for finding in stated if finding.key == "pod.component"}
+    components = {each.fault.name for each in stated if isinstance(each.fault, ComponentDown)}
     return [
         root
         for root in related.roots
-        if root not in shown and root.facts().get("name") not in components
+        if root not in shown and root.name not in components
         if not any(root.owner == problem.owner and root.explains(problem) for problem in shown)
     ]
 
 
 def _stated_problems(related: RelatedProblems, stated: Sequence[Finding]) -> list[Problem]:
-    keys = {key for finding in stated for key in (finding.key, finding.facts.get("reason"))}
-    return [problem for problem in related.problems if problem.key in keys]
+    categories = [
+        *(each.fault.category for each in stated),
+        *(each.loss.category for each in losses_in(stated)),
+    ]
+    return [problem for problem in related.problems if problem.category in categories]
 
 
 def _causes_of(related: RelatedProblems, stated: Sequence[Finding]) -> list[Problem | None]:
@@ -108,6 +115,21 @@ def own_first(
     model: Model, item: TypedObject, related: RelatedProblems, checks: Sequence[Finding]
 ) -> list[Finding]:
     """Return the checks of an object with the problems of its dependencies last, unless they have an effect there."""
-    others = {(other.key, other.object) for other in additions(model, item, related, ()).others}
-    others -= {(check.facts.get("caused_by"), check.facts.get("caused_by_object")) for check in checks}
-    return sorted(checks, key=lambda check: (check.key, check.object) in others)
+    others = {(other.fault.category, other.object) for other in additions(model, item, related, ()).others}
+    others -= {(root.category, root.about) for check in checks if (root := check.detail(CausedBy))}
+    return sorted(checks, key=lambda check: (check.fault.category, check.object) in others)
+
+
+def problems_of_object(model: Model, item: TypedObject, *others: ObjectKey) -> RelatedProblems:
+    """Return the problems that ``status`` finds in an object, what it creates or depends on, and ``others``."""
+    own = [(each.kind, each.key) for each in (item, *created_by(model, item))]
+    return related_problems(model, [*own, *others], Cost.EXTRA_READS, own=own)
+
+
+def as_own_error(item: TypedObject, check: Finding) -> Finding:
+    """Return an error that repeats in a log as a fault of its object, without the advice that leads here."""
+    error = check.fault
+    if not isinstance(error, ObjectError) or (error.kind, error.path) != (item.kind, item.key):
+        return check
+    advice = "" if is_consequence(check) else tr("Correct what the error names. It is retried automatically.")
+    return replace(check, severity=Severity.WARNING, next_step=advice)

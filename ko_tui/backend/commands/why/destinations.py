@@ -8,7 +8,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.trace.tried_destinations import request_to
-from ko_tui.backend.commands.why.connections import advice_for_loss
+from ko_tui.backend.commands.why.connection_faults import FailingDestination
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.traffic import (
     SeenConnection,
@@ -17,30 +17,55 @@ from ko_tui.backend.model.facts.traffic import (
     incoming_traffic,
     outgoing_traffic,
 )
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_source
-from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.packet_findings import info_note
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.failures import find_failure, in_state, recent_successes, unaccepted
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
-from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
+from ko_tui.backend.paths.connection.summary import summarize_connection
 from ko_tui.backend.paths.connection.traffic import CHECK_SERVER, in_other_family, with_traffic
-from ko_tui.backend.paths.connection.traffic_faults import FailingTraffic, NoCause
+from ko_tui.backend.paths.connection.traffic_faults import NoCause
+from ko_tui.backend.paths.faults import TextOnly
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.packet import split_port
-from ko_tui.texts.i18n import abbreviate, english, join, tr
+from ko_tui.texts.i18n import N_, abbreviate, join, tr
 
-FAILING_DESTINATION = "connection.destination"
-UNACCEPTED = "pod.unaccepted"
 MAX_TRACED = 3
 MAX_SUSPECTS = 2
 MAX_NAMED = 5
 _Target = tuple[str, str]  # the protocol, and ADDRESS:PORT
+
+
+class OtherDestinations(Note, frozen=True):
+    key = "connection.other_destinations"
+    title = N_("Its connections to these destinations fail too: {names}")
+    destinations: list[str]
+
+    @property
+    def names(self) -> str:
+        return abbreviate(self.destinations, MAX_NAMED)
+
+
+class RecentTrafficUnread(Note, frozen=True):
+    key = "traffic.unread"
+    title = N_("Its recent connections were not all read")
+    evidence: str
+
+
+class Unaccepted(TextOnly, frozen=True):
+    key = "pod.unaccepted"
+    title = N_("{pod} leaves connections to {address} waiting")
+    evidence = N_("{count} in its listen queue, for {age} s or more")
+    advice = CHECK_SERVER
+    about: str
+    pod: str
+    address: str
+    count: int
+    age: float
 
 
 def destination_steps(
@@ -65,28 +90,20 @@ def destination_steps(
     others = {target: own for target, own in seen.items() if target not in failures}
     targets = [*failing, *_suspects(others, services)][:MAX_TRACED]
     requests = [replace(request_to(nic, *target), engine="local") for target in targets]
-    steps: list[Finding] = []
+    faults: list[Fault] = []
     for target, request, result in zip(
         targets, requests, follow_connections(cluster, requests, cancel), strict=True
     ):
         if isinstance(result, Connection):
-            steps += _traced_step(with_traffic(cluster, result, cancel, traffic), request, traffic)
+            faults += _traced_loss(with_traffic(cluster, result, cancel, traffic), request, traffic)
         elif target in failures:
-            steps.append(_step(target[1], failures[target].text, summarize_connection(request, result)))
+            faults.append(
+                FailingDestination(summarize_connection(request, result), target[1], failures[target].text)
+            )
     if untraced := [f"{address}/{protocol}" for protocol, address in failing[MAX_TRACED:]]:
-        title = tr(
-            "Its connections to these destinations fail too: {names}",
-            names=abbreviate(untraced, MAX_NAMED),
-        )
-        steps.append(info_note("connection.other_destinations", title, destinations=untraced))
-    title = tr("Its recent connections were not all read")
-    return [
-        *steps,
-        *(
-            untyped_finding(Severity.INFO, "traffic.unread", title, error.what)
-            for error in traffic.unread[:1]
-        ),
-    ]
+        faults.append(OtherDestinations(untraced))
+    faults += (RecentTrafficUnread(error.what) for error in traffic.unread[:1])
+    return list(map(Finding.of, faults))
 
 
 def host_destination_steps(cluster: Cluster, nic: Endpoint, cancel: Cancel | None) -> Iterator[Finding]:
@@ -94,7 +111,7 @@ def host_destination_steps(cluster: Cluster, nic: Endpoint, cancel: Cancel | Non
     node = find_source(cluster, f"node/{nic.node}", "")
     note = tr("{pod} shares the sockets of its node, so another process may have opened these.", pod=nic.key)
     for step in destination_steps(cluster, node, (), cancel):
-        if step.key == FAILING_DESTINATION and step.severity is not Severity.INFO:
+        if isinstance(step.fault, FailingDestination) and step.severity is not Severity.INFO:
             yield replace(step, severity=Severity.UNKNOWN, evidence=join(" ", (note, step.evidence)))
 
 
@@ -102,18 +119,8 @@ def unaccepted_connections(model: Model, server: Endpoint) -> Iterator[Finding]:
     """Yield a finding if connections wait in the queue of a pod's listener."""
     seen = incoming_traffic(model, server).connections if server.node else ()
     if waiting := unaccepted(seen):
-        yield untyped_finding(
-            Severity.WARNING,
-            UNACCEPTED,
-            tr(
-                "{pod} leaves connections to {address} waiting",
-                pod=server.display_key,
-                address=waiting[0].target,
-            ),
-            tr("{count} in its listen queue, for {age} s or more", count=len(waiting), age=waiting[0].age),
-            next_step=tr(CHECK_SERVER),
-            object=server.key,
-        )
+        first = waiting[0]
+        yield Finding.of(Unaccepted(server.key, server.display_key, first.target, len(waiting), first.age))
 
 
 def _suspects(seen: Mapping[_Target, list[SeenConnection]], services: Container[str]) -> list[_Target]:
@@ -129,7 +136,7 @@ def _is_suspect(connections: list[SeenConnection], services: Container[str]) -> 
     return bool(in_state(connections, State.WAITING))
 
 
-def _traced_step(result: Connection, request: TraceRequest, own: Traffic) -> Iterator[Finding]:
+def _traced_loss(result: Connection, request: TraceRequest, own: Traffic) -> Iterator[Fault]:
     if result.traffic is None or not result.traffic.is_loss:
         return
     summary = summarize_connection(request, result)
@@ -139,27 +146,7 @@ def _traced_step(result: Connection, request: TraceRequest, own: Traffic) -> Ite
     if result.diagnosis.hop is result.traffic:
         has_cause = any(not isinstance(cause.fault, NoCause) for cause in result.traffic.causes)
         summary = replace(summary, why=join(" ", (cause.title for cause in result.traffic.causes)))
-    step = _step(name, result.traffic.text, summary, has_cause=has_cause)
-    if others := recent_successes(in_other_family(result, own)):  # as with Happy Eyeballs (RFC 8305)
-        text = tr("Its connections to {target} work.", target=others[0].target)
-        step = replace(step, severity=Severity.INFO, evidence=join(" ", (text, step.evidence)))
-    yield step
-
-
-def _step(name: str, seen: str, summary: ConnectionSummary, *, has_cause: bool = True) -> Finding:
-    is_unaccepted = isinstance(summary.fault, FailingTraffic) and summary.fault.state is State.UNACCEPTED
-    is_certain = summary.outcome is not Outcome.BLOCKED and not summary.is_partial
-    return untyped_finding(
-        Severity.CRITICAL if is_certain else Severity.WARNING,
-        FAILING_DESTINATION,
-        tr("{pod} is failing to reach {name}: {text}", pod=summary.request.source, name=name, text=seen),
-        summary.why,
-        next_step=summary.fix if is_unaccepted else advice_for_loss(summary),
-        facts={
-            **summary.packet,
-            "reason": summary.key,
-            "why": english(summary.why),
-            "has_cause": has_cause,
-        },
-        cause=summary.cause,
+    others = recent_successes(in_other_family(result, own))
+    yield FailingDestination(
+        summary, name, result.traffic.text, has_cause, others[0].target if others else ""
     )

@@ -4,17 +4,21 @@ from collections.abc import Iterable, Iterator
 from ipaddress import ip_address
 
 from ko_tui.backend.commands.trace.probe_faults import ProbeNotRun
+from ko_tui.backend.commands.why.connection_faults import Reached
 from ko_tui.backend.commands.why.needs import NeededConnection
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection.model import Connection
+from ko_tui.backend.paths.diagnosis.exit_rules import LeavesWithoutSnat
 from ko_tui.texts.i18n import join, tr
 
 
 def is_only_allowed(steps: Iterable[Finding]) -> bool:
     """Return whether a connection to the gateway or to DNS passes, but no real packet was seen."""
     return any(
-        step.facts.get("target", "") in ("gateway", "dns") and step.facts.get("outcome") == Outcome.ALLOWED
+        isinstance(step.fault, Reached)
+        and step.fault.target in ("gateway", "dns")
+        and step.fault.outcome is Outcome.ALLOWED
         for step in steps
     )
 
@@ -43,7 +47,7 @@ def coverage_notes(needed: NeededConnection, result: Connection, *, probe: bool)
 
 def _doubt_outside(needed: NeededConnection, result: Connection) -> str:
     verdict = result.diagnosis.of_packet
-    if verdict.facts.get("nat_outgoing") is False and not needed.is_physical:
+    if isinstance(verdict.fault, LeavesWithoutSnat) and not needed.is_physical:
         return join(" ", (verdict.title, tr("Replies need a route to that address in the physical network.")))
     if needed.purpose != "dns" or result.plan.destination.kind != "address":
         return ""

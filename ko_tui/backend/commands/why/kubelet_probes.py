@@ -11,19 +11,43 @@ from ko_tui.backend.access.kinds.workloads import DaemonSet
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.model.facts.controller import controller_container
 from ko_tui.backend.model.facts.controller_flags import tproxy_flag
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.finding import Finding, plain_facts
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.severity import RANK, Severity
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.paths.connection.round_trip import follow_connections
 from ko_tui.backend.paths.connection.summary import ConnectionSummary, summarize_connection
 from ko_tui.backend.paths.trace.request import TraceRequest
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import Protocol
 from ko_tui.texts.i18n import N_, tr
 
-NOT_READY = "pod.not_ready"
 MAX_PROBES = 3
+
+
+class NoProbe(Note, frozen=True):
+    key = "pod.not_ready"
+    title = N_("it has no probe that passes through OVN")
+    about: str
+    evidence: str
+
+
+class ProbeTraced(Fault, frozen=True):
+    key = "pod.not_ready"
+    title = N_("its {probe} from {node} to TCP {port} {result}")
+    about: str
+    probe: str
+    port: int
+    node: str
+    result: str
+    severity: Severity
+    evidence: str
+    advice: str
+    owner: ObjectRef | None
+
+    def facts(self) -> dict[str, object]:
+        return plain_facts({"pod": self.about, **super().facts()})
 
 
 class _KubeletProbe(NamedTuple):
@@ -39,8 +63,7 @@ def readiness_findings(model: Model, pod: Pod, cancel: Cancel) -> list[Finding]:
         return []
     probes = list({probe.port: probe for probe in _probes(model, pod)}.values())[:MAX_PROBES]
     if pod.host_network or not (probes and pod.ip):
-        title = tr("it has no probe that passes through OVN")
-        return [untyped_finding(Severity.INFO, NOT_READY, title, why_not_running(pod.raw), object=pod.key)]
+        return [Finding.of(NoProbe(pod.key, why_not_running(pod.raw)))]
     family = 6 if ":" in pod.ip else 4
     requests = [
         TraceRequest(f"node/{pod.node}", pod.key, Protocol.TCP, probe.port, family=family, engine="local")
@@ -96,9 +119,7 @@ def _finding(model: Model, pod: Pod, probe: _KubeletProbe, summary: ConnectionSu
         None: (Severity.UNKNOWN, N_("was not checked")),
         True: (Severity.INFO, N_("passes the network")),
     }[works]
-    facts = {"pod": pod.key, "probe": probe.field, "port": probe.port, "node": pod.node}
-    title = tr("its {probe} from {node} to TCP {port} {result}", result=tr(result), **facts)
     advice = advice if severity is Severity.CRITICAL else ""
-    return untyped_finding(
-        severity, NOT_READY, title, why, "", advice, pod.key, plain_facts(facts), summary.cause
+    return Finding.of(
+        ProbeTraced(pod.key, *probe, pod.node, tr(result), severity, why, advice, summary.cause)
     )

@@ -22,18 +22,28 @@ from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import UnreadError, read_or
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.model.vms.guest import read_guest
+from ko_tui.backend.paths.faults import TextOnly
 from ko_tui.backend.paths.trace.next_hop import gateway_in_use
 from ko_tui.backend.paths.trace.request import TraceRequest
 from ko_tui.backend.paths.trace.targets import PUBLIC_ADDRESSES, cluster_dns
 from ko_tui.ovn.addresses import is_plain_address, split_addresses
 from ko_tui.ovn.packet import Protocol, is_address
-from ko_tui.texts.i18n import tr
+from ko_tui.texts.i18n import N_
 
 Purpose = Literal["gateway", "dns", "outside"]
 _ROUTES = ".kubernetes.io/routes"
 _EXTERNAL_FLAG = "--external-address="
+
+
+class ResolverUnread(TextOnly, frozen=True):
+    key = "pod.resolver"
+    severity = Severity.UNKNOWN
+    title = N_("Its name server is not known")
+    advice = N_("Read it in the pod: kubectl exec -n {namespace} {name} -- cat /etc/resolv.conf")
+    namespace: str
+    name: str
+    evidence: str
 
 
 class NeededConnection(NamedTuple):
@@ -97,18 +107,7 @@ class PodNeeds:
         try:
             given_name_servers(current_model(self._cluster), pod)
         except UnreadError as error:
-            advice = tr(
-                "Read it in the pod: kubectl exec -n {namespace} {name} -- cat /etc/resolv.conf",
-                namespace=pod.namespace,
-                name=pod.name,
-            )
-            yield untyped_finding(
-                Severity.UNKNOWN,
-                "pod.resolver",
-                tr("Its name server is not known"),
-                error.reason,
-                next_step=advice,
-            )
+            yield Finding.of(ResolverUnread(pod.namespace, pod.name, error.reason))
 
     def ways_out(self, *, for_probe: bool) -> Iterator[NeededConnection]:
         """Yield a connection for each IP family. A probe pings only what the cluster's own pinger does."""

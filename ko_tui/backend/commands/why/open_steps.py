@@ -3,54 +3,69 @@
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.model.finding import Finding
-from ko_tui.backend.model.outcome import Outcome
-from ko_tui.backend.model.severity import PASSED, Severity
-from ko_tui.backend.model.untyped import untyped_finding
-from ko_tui.backend.network.ports.binding import (
-    Misplaced,
+from ko_tui.backend.commands.pod_states.steps import (
+    Allocated,
+    Bound,
+    InterfaceFound,
+    IpWritten,
+    PortFound,
+    Routed,
+    Scheduled,
+    Started,
+    SubnetFound,
 )
+from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.outcome import Outcome, WithOutcome
+from ko_tui.backend.model.severity import PASSED, Severity
+from ko_tui.backend.network.ports.binding import Misplaced
 from ko_tui.backend.network.ports.interface import NotUp
 from ko_tui.backend.network.ports.migration import TargetNotRequested
 from ko_tui.backend.network.ports.rows import Disabled, Missing
-from ko_tui.texts.i18n import N_, english, tr
+from ko_tui.texts.i18n import tr
 
-_PORT = N_("Logical switch port")
-_ADDRESS = N_("Address allocated")
-_BINDING = N_("Port binding")
-_STEPS = (
-    N_("Scheduled"),
-    N_("Subnet"),
-    _PORT,
-    N_("IP object"),
-    _ADDRESS,
-    N_("Routes added"),
-    N_("OVS interface"),
-    _BINDING,
-    N_("Pod IP"),
-)
-_OF_POD = ("Scheduled", "Subnet", "Pod IP")  # the others are repeated for each NIC
-_BY_CAUSE = {
-    Missing.key: _PORT,
-    Disabled.key: N_("Port enabled"),
-    **dict.fromkeys((Misplaced.key, NotUp.key, TargetNotRequested.key), _BINDING),
-}
+_STEPS = (Scheduled, SubnetFound, PortFound, IpWritten, Allocated, Routed, InterfaceFound, Bound, Started)
+_OF_POD = (Scheduled, SubnetFound, Started)  # the others are repeated for each NIC
+
+
+class OpenStep(WithOutcome, frozen=True):
+    """A step to the network of a pod is not done. Without an ``outcome``, it was not reached."""
+
+    key = "pod.step"
+    severity = Severity.SKIPPED
+    not_in_facts = ("step",)
+    step: type[Fault]
+    outcome: Outcome | None = None
+
+    @property
+    def title(self) -> str:
+        return tr("Port enabled") if self.step is Disabled else tr(str(self.step.title))
+
+    @property
+    def evidence(self) -> str:
+        if self.outcome is None:
+            return tr("not reached")
+        return tr("this step failed") if self.outcome is Outcome.FAILS else self.outcome.label
 
 
 def open_steps(steps: Sequence[Finding]) -> Iterator[Finding]:
     """Yield a row for each step after those that have passed. Their cause is the first other one of ``steps``."""
     cause = next(step for step in steps if step.severity not in PASSED)
-    done = Counter(english(step.title) for step in steps if step.severity in PASSED)
-    names = [
-        name for name in _STEPS if not done[name] or (name not in _OF_POD and done[name] < max(done.values()))
+    done = Counter(type(step.fault) for step in steps if step.severity in PASSED)
+    left = [
+        step for step in _STEPS if not done[step] or (step not in _OF_POD and done[step] < max(done.values()))
     ]
-    failed = _BY_CAUSE.get(cause.key, names[0])
+    failed = _step_of(cause.fault) or left[0]
     outcome = Outcome.NOT_CHECKED if cause.severity is Severity.UNKNOWN else Outcome.FAILS
-    if failed == _PORT and _ADDRESS in names and outcome is Outcome.FAILS:
-        failed = _ADDRESS  # the controller needs it for the port, but records it later
-    text = tr("this step failed") if outcome is Outcome.FAILS else outcome.label
-    yield untyped_finding(Severity.SKIPPED, "pod.step", tr(failed), text, facts={"outcome": outcome.value})
-    for name in (name for name in names if name != failed):
-        yield untyped_finding(
-            Severity.SKIPPED, "pod.step", tr(name), tr("not reached"), facts={"outcome": None}
-        )
+    if failed is PortFound and Allocated in left and outcome is Outcome.FAILS:
+        failed = Allocated  # the controller needs it for the port, but records it later
+    yield Finding.of(OpenStep(failed, outcome))
+    yield from (Finding.of(OpenStep(step)) for step in left if step is not failed)
+
+
+def _step_of(cause: Fault) -> type[Fault] | None:
+    if cause.is_like(Missing):
+        return PortFound
+    if cause.is_like(Misplaced, NotUp, TargetNotRequested):
+        return Bound
+    return Disabled if cause.is_like(Disabled) else None

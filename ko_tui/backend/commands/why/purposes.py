@@ -6,12 +6,12 @@ from ko_tui.backend.access.kinds.base import AddressOwner, TypedObject
 from ko_tui.backend.access.kinds.ips import IP, IPPool, Vip
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.model.facts.ports import all_bindings
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.flows.logical import datapaths
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.messages.collect import ObjectMessage
 from ko_tui.backend.network.messages.errors import MIN_REPEATS, continues
 from ko_tui.backend.network.object_view import ObjectView
@@ -20,7 +20,6 @@ from ko_tui.backend.network.policies.selected_pods import selected_pods
 from ko_tui.backend.network.settings.fields import MAX_LISTED, FieldEffect
 from ko_tui.texts.i18n import N_, abbreviate, join, plural, tr
 
-PURPOSE = "object.purpose"
 PURPOSES = {
     "Node": N_("connect its pods to OVN"),
     "Vpc": N_("route between its subnets"),
@@ -44,6 +43,20 @@ PURPOSES = {
     **dict.fromkeys(POLICY_KINDS, N_("filter the traffic of the pods that it selects")),
 }
 _NEED_USERS = ("Vlan", "ProviderNetwork", "NetworkAttachmentDefinition", "QoSPolicy", "BgpConf", "EvpnConf")
+
+
+class ObjectPurpose(Fault, frozen=True):
+    """What an object without a problem is for, and what was found about that."""
+
+    key = "object.purpose"
+    not_in_facts = ("sentences",)
+    sentences: list[str]  # the verdict, the purpose, and what was found
+    severity: Severity
+    fields_in_effect: int
+
+    @property
+    def title(self) -> str:
+        return join(" ", self.sentences)
 
 
 def purpose_finding(model: Model, item: TypedObject, view: ObjectView, *found: str) -> Finding:
@@ -71,9 +84,7 @@ def purpose_finding(model: Model, item: TypedObject, view: ObjectView, *found: s
         severity = Severity.INFO
         verdict = N_("An error about {kind} {name} has just repeated; see below.")
     first = tr(verdict, kind=item.kind, name=item.key), tr("Its job is to {purpose}.", purpose=purpose)
-    return untyped_finding(
-        severity, PURPOSE, join(" ", (*first, *sentences)), facts={"fields_in_effect": in_effect}
-    )
+    return Finding.of(ObjectPurpose([*first, *sentences], severity, in_effect))
 
 
 def _is_repeating(model: Model, message: ObjectMessage) -> bool:

@@ -18,12 +18,12 @@ from ko_tui.backend.commands.query import Frontend, Result, all_ok
 from ko_tui.backend.commands.workloads import with_chosen_pods
 from ko_tui.backend.model.budget import has_own_netns
 from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import inventory_findings
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.model.node_limit import NodeLimit
 from ko_tui.backend.model.severity import Severity
-from ko_tui.backend.model.untyped import untyped_finding
 from ko_tui.backend.network.services.endpoints import backend_nodes
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.round_trip import follow_connections
@@ -35,10 +35,45 @@ from ko_tui.backend.paths.trace.default_port import with_default_port
 from ko_tui.backend.paths.trace.recorded import has_stacks, recorded_connections
 from ko_tui.backend.paths.trace.request import EVERY_SOURCE, TraceRequest, check_request, parse_words
 from ko_tui.errors import KoError
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import with_port
 from ko_tui.texts.i18n import N_, tr
 
 _MAX_SAMPLES = 2
+
+
+class Summarized(Fault, frozen=True):
+    """It has the key of the fault that decides the ``summary`` of a connection from the source ``about``."""
+
+    summary: ConnectionSummary
+    about: str
+
+    @property
+    def key(self) -> str:
+        return self.summary.key  # type: ignore[for-output]
+
+    @property
+    def owner(self) -> ObjectRef | None:
+        return self.summary.cause
+
+
+class SourcesAffected(Summarized, frozen=True):
+    not_in_facts = ("summary",)
+    sources: int
+
+    @property
+    def title(self) -> str:
+        return self.summary.why
+
+    @property
+    def advice(self) -> str:
+        return self.summary.fix
+
+    @property
+    def severity(self) -> Severity:
+        if self.summary.is_lost or self.summary.is_separate:
+            return self.summary.severity
+        return Severity.WARNING if self.summary.works else Severity.UNKNOWN
 
 
 class SourceRow(Struct, frozen=True):
@@ -209,18 +244,4 @@ def _findings(rows: Sequence[SourceRow]) -> Iterator[Finding]:
         if (summary.problem or not summary.works) and (
             count := counts.pop((summary.category, summary.why), 0)
         ):
-            yield untyped_finding(
-                _severity(summary),
-                summary.key,
-                summary.why,
-                next_step=summary.fix,
-                object=row.source.key,
-                facts={"sources": count},
-                cause=summary.cause,
-            )
-
-
-def _severity(summary: ConnectionSummary) -> Severity:
-    if summary.is_lost or summary.is_separate:
-        return summary.severity
-    return Severity.WARNING if summary.works else Severity.UNKNOWN
+            yield Finding.of(SourcesAffected(summary, row.source.key, count))

@@ -11,13 +11,32 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
 from ko_tui.backend.model.ages import is_established
 from ko_tui.backend.model.facts.ports import all_bindings
+from ko_tui.backend.model.fault import Note
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
-from ko_tui.backend.model.severity import PASSED, Severity
-from ko_tui.backend.model.untyped import untyped_finding
+from ko_tui.backend.model.severity import PASSED
 from ko_tui.backend.model.vms.guest import allocated_ports, other_launchers
 from ko_tui.backend.network.ports.binding import Misplaced
-from ko_tui.texts.i18n import tr
+from ko_tui.backend.paths.faults import TextOnly
+from ko_tui.texts.i18n import N_
+
+
+class UnusedPort(Note, TextOnly, frozen=True):
+    key = "vm.unused_port"
+    title = N_("It keeps port {port}, which its pod does not use")
+    evidence = N_("{address} in subnet {subnet}")
+    impact = N_("No other pod can get this address.")
+    port: str
+    address: str
+    subnet: str
+
+
+class SecondPod(Note, TextOnly, frozen=True):
+    key = "vm.other_pod"
+    title = N_("The VM has a second pod, {pod}, which is {state}")
+    pod: str
+    state: str
+    evidence: str
 
 
 def lifecycle_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
@@ -30,11 +49,7 @@ def lifecycle_findings(model: Model, nic: Endpoint) -> Iterator[Finding]:
         yield from _other_pod(model, other)
     unused = [] if others else _unused_ips(model, nic, allocated_ports(pod))
     for ip in unused:
-        title = tr("It keeps port {port}, which its pod does not use", port=ip.name)
-        seen = tr("{address} in subnet {subnet}", address=", ".join(ip.addresses), subnet=ip.subnet)
-        yield untyped_finding(
-            Severity.INFO, "vm.unused_port", title, seen, tr("No other pod can get this address.")
-        )
+        yield Finding.of(UnusedPort(ip.name, ", ".join(ip.addresses), ip.subnet))
 
 
 def _other_pod(model: Model, pod: Pod) -> Iterator[Finding]:
@@ -42,10 +57,10 @@ def _other_pod(model: Model, pod: Pod) -> Iterator[Finding]:
     if is_established(model, pod):
         steps = pod_network(model.cluster, *nics_of_pod(pod)).checks
         # The node that has claimed its port may be that of the guest.
-        yield from (step for step in steps if step.severity not in PASSED and step.key != Misplaced.key)
-    state = "Terminating" if pod.is_terminating else pod.phase
-    title = tr("The VM has a second pod, {pod}, which is {state}", pod=pod.key, state=state)
-    yield untyped_finding(Severity.INFO, "vm.other_pod", title, pod.node)
+        yield from (
+            step for step in steps if step.severity not in PASSED and not step.fault.is_like(Misplaced)
+        )
+    yield Finding.of(SecondPod(pod.key, "Terminating" if pod.is_terminating else pod.phase, pod.node))
 
 
 def _unused_ips(model: Model, nic: Endpoint, ports: Sequence[Endpoint]) -> list[IP]:

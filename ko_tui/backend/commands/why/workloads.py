@@ -1,20 +1,49 @@
-"""Add the state of a Deployment, StatefulSet or DaemonSet to the result for one of its pods."""
+"""Choose a pod of a Deployment, StatefulSet or DaemonSet, and add the state of that workload to its result."""
 
 from msgspec.structs import replace
 
+from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.workloads import Workload
+from ko_tui.backend.access.source import Cancel
+from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.report_result import ReportResult, report_result
+from ko_tui.backend.model.current import current_model
+from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.facts.rollout_state import rollout_of
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding, Report
 from ko_tui.backend.model.model import Model
+from ko_tui.backend.model.names.lookup import inventory_in
+from ko_tui.backend.model.names.pod_lookup import workload_pods
+from ko_tui.backend.model.names.syntax import parse_resource
 from ko_tui.backend.model.problem import Cost
-from ko_tui.backend.model.severity import RANK, Severity
-from ko_tui.backend.model.untyped import untyped_finding
+from ko_tui.backend.model.severity import PASSED, RANK, Severity
 from ko_tui.backend.network.dependency_checks import first_findings, related_problems
 from ko_tui.backend.network.objects.subject import kubectl_command
-from ko_tui.texts.i18n import join, tr
+from ko_tui.texts.i18n import N_, join, tr
+lazy from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 
-WORKLOAD_PODS = "workload.pods"
+
+class WorkloadPods(Fault, frozen=True):
+    key = "workload.pods"
+    title = N_("{kind} {name} has {available} of {wanted} pods available")
+    kind: str
+    name: str
+    available: int
+    wanted: int
+
+    @property
+    def severity(self) -> Severity:
+        if self.available < self.wanted:
+            return Severity.WARNING
+        return Severity.OK if self.wanted else Severity.INFO
+
+    @property
+    def advice(self) -> str:
+        command = kubectl_command("describe", self.kind, self.name)
+        return (
+            tr("Its events may show more: {command}", command=command) if self.available < self.wanted else ""
+        )
 
 
 def workload_findings(model: Model, item: Workload) -> list[Finding]:
@@ -22,22 +51,19 @@ def workload_findings(model: Model, item: Workload) -> list[Finding]:
     key = item.kind, item.key
     related = related_problems(model, [key], Cost.EXTRA_READS, own=[key])
     rollout = rollout_of(item.raw, item.resource)
-    facts = {"kind": item.kind, "name": item.key, "available": rollout.available, "wanted": rollout.desired}
-    title = tr("{kind} {name} has {available} of {wanted} pods available", **facts)
-    finding = untyped_finding(
-        Severity.OK if rollout.desired else Severity.INFO, WORKLOAD_PODS, title, facts=facts
-    )
-    if rollout.available < rollout.desired:
-        advice = tr("Its events may show more: {command}", command=kubectl_command("describe", *key))
-        finding = replace(finding, severity=Severity.WARNING, next_step=advice)
     own = (problem for problem in related.problems if key in problem.objects(model))
-    return first_findings(model, own) or [finding]
+    return first_findings(model, own) or [Finding.of(WorkloadPods(*key, rollout.available, rollout.desired))]
 
 
-def with_workload(model: Model, item: Workload, result: ReportResult) -> ReportResult:
-    """Return the result for a pod with the state of its workload. A fault of the pod stays first."""
-    stated = {check.key for check in result.checks}
-    findings = [finding for finding in workload_findings(model, item) if finding.key not in stated]
+def with_workload(cluster: Cluster, name: str, result: ReportResult) -> ReportResult:
+    """Return the result for a pod with the state of the workload ``name``. A fault of the pod stays first."""
+    model = current_model(cluster)
+    named = parse_resource(name.partition("@")[0], cluster.default_namespace)
+    item = object_of(model, (named.kind, f"{named.namespace}/{named.name}")) if named else None
+    if not isinstance(item, Workload):
+        return result
+    stated = {check.fault.category for check in result.checks}
+    findings = [finding for finding in workload_findings(model, item) if finding.fault.category not in stated]
     if result.ok is False:
         findings = [finding for finding in findings if finding.severity is not Severity.OK]
     both = report_result(Report(result.title, [*result.checks, *findings]))
@@ -50,3 +76,34 @@ def with_workload(model: Model, item: Workload, result: ReportResult) -> ReportR
         result = replace(result, ok=False, worst=min(result.worst, both.worst, key=RANK.__getitem__))
     added = (finding for finding in findings if finding.severity is not Severity.OK)
     return replace(result, title=title, checks=both.checks, findings=[*result.findings, *added])
+
+
+def worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) -> str:
+    """Return the key of a workload's pod with the most serious problem; "" if the name is not that of a workload."""
+    pods = workload_pods(cluster, name, cluster.default_namespace)
+    keys = [pod.key for pod in sorted(pods, key=lambda pod: pod.ready)]
+    if len(keys) < 2:
+        return "".join(keys)
+    survey = PodSurvey(set(keys))
+    survey.read_all(cluster, cancel, inventory_in(cluster, pods[0].namespace, cancel))
+    states = survey.states()
+    worst = min(keys, key=lambda key: RANK[states[key].severity if key in states else Severity.UNKNOWN])
+    if worst in states and states[worst].severity in PASSED:
+        frontend.note(
+            tr(
+                "OVN shows no problem for the {count} pods of {name}; only the connections of {pod} are followed.",
+                name=name,
+                count=len(keys),
+                pod=worst,
+            )
+        )
+        return worst
+    frontend.note(
+        tr(
+            "{name} has {count} pods; showing {pod}, whose state is the worst.",
+            name=name,
+            count=len(keys),
+            pod=worst,
+        )
+    )
+    return worst

@@ -3,7 +3,6 @@
 from collections.abc import Hashable
 from typing import ClassVar
 
-from ko_tui.backend.model.findings import UP_TO_GUEST
 from ko_tui.backend.model.path import PacketPath
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.network.ports.subject import Nic, PortProblem
@@ -45,12 +44,16 @@ class GuestProblem(PortProblem, frozen=True, kw_only=True):
     def subnet(self) -> str:
         return self.subject.endpoint.switch
 
+    @property
+    def is_up_to_guest(self) -> bool:
+        return self.packet_effect is not Effect.STOPS
+
     def facts(self) -> dict[str, object]:
         return super().facts() | {
             "vm": self.label,
             "subnet": self.subnet,
             "provider": self.subject.endpoint.provider,
-            UP_TO_GUEST: self.packet_effect is not Effect.STOPS,
+            "is_up_to_guest": self.is_up_to_guest,
         }
 
     def affects(self, path: PacketPath) -> bool:

@@ -15,6 +15,7 @@ from ko_tui.backend.model.facts.stack import Stack
 from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import is_of_problem, unread_finding
+from ko_tui.backend.model.traits import Trait
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.network.nodes.pinger import tunnel_ping
 from ko_tui.backend.paths.connection.devices import Direction, pass_device
@@ -61,6 +62,7 @@ class PartlyRead(PathUnread, frozen=True):
 class DiffersByProblem(NodeVerdict, frozen=True, kw_only=True):
     """A ``problem`` of the node, whose key it has, explains why its OpenFlow differs."""
 
+    traits = Trait.OF_PROBLEM
     not_in_facts = ("problem",)
     problem: Fault
 

@@ -17,6 +17,10 @@ class UnconfirmedDrop(PossibleLoss, Composed, frozen=True):
     advice: str
 
 
+class OutdatedNode(UnconfirmedDrop, frozen=True):
+    traits = Trait.OF_PROBLEM
+
+
 class EqualPriority(Fault, frozen=True):
     """``routes`` are those that select the ECMP group of the flows, if there are several."""
 

@@ -31,7 +31,7 @@ from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
 from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem, needs_port
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
-from ko_tui.backend.paths.diagnosis.doubts import UnconfirmedDrop
+from ko_tui.backend.paths.diagnosis.doubts import OutdatedNode, UnconfirmedDrop
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.ovn.effects import Effect
@@ -83,7 +83,7 @@ def outdated_node(trace: TracedPacket, model: Model) -> Fault | None:
     for problem in problems:
         if isinstance(problem, (Silent, Disconnected, Paused, Stuck, FlowsRejected)):
             finding = path_finding(problem, Effect.STOPS, model.namespace)
-            return UnconfirmedDrop(finding.title, finding.next_step)
+            return OutdatedNode(finding.title, finding.next_step)
     for error in result.errors:
         if error.withholds_verdict and error.node in nodes and error.source != INSIDE_PODS:
             return UnconfirmedDrop(unread_finding(error).title, error.advice)
