@@ -46,7 +46,7 @@ from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.reason import Reason, SwitchReason
-from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 from ko_tui.texts.catalog import text_for
 from ko_tui.texts.i18n import tr
 from ko_tui.util.regex import regex
@@ -312,7 +312,10 @@ def _physical_reason(flow: OpenFlow, version: OvnVersion) -> str:
         return Reason.EXPLICIT
     if not flow.table:
         return SwitchReason.UNKNOWN_PORT
-    is_after_egress = flow.table >= table_numbers(version)["save_inport"]
+    # During an upgrade, a node may have the tables of an older release.
+    is_after_egress = any(
+        flow.table >= table_numbers(each)["save_inport"] for each in KNOWN if each <= version
+    )
     return SwitchReason.NO_INTERFACE if is_after_egress else SwitchReason.NO_LOCAL_PORT
 
 

@@ -77,8 +77,11 @@ class Interfaces(NodeCheck, frozen=True):
 
 class LeftoverInterfaces(Interfaces, frozen=True):
     severity = Severity.INFO
-    evidence = "{interfaces}"
     advice = N_("Left over from deleted pods; kube-ovn-cni should have removed them.")
+
+    @property
+    def evidence(self) -> str:
+        return self.interfaces
 
 
 def diagnose(
