@@ -158,8 +158,8 @@ def _is_out_of_scope(problem: Problem, nodes: Collection[str], subnet: str) -> b
     if isinstance(subject, PlaneSubject | NodePart | Port):
         return False
     node = subject.name if kind == "Node" else subject.node
-    own = subject.name if kind == "Subnet" else problem.subnet or subnet
-    return node not in ("", *nodes) or subnet not in ("", own)
+    own = subject.name if kind == "Subnet" else problem.subnet
+    return node not in ("", *nodes) or (own is not None and subnet not in ("", own))
 
 
 def endpoints_in_scope(cluster: Cluster, nodes: Collection[str]) -> Sequence[Endpoint]:
