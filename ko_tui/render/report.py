@@ -76,9 +76,8 @@ def _objects_by_result(checks: Iterable[Finding]) -> dict[Finding, list[str]]:
     faults: dict[Category, Fault] = {}
     for check in checks:
         result = replace(check, object="")
-        if not (
-            is_consequence(check) or isinstance(check.fault, WithOutcome)
-        ):  # its fault names the object too
+        if not (is_consequence(check) or isinstance(check.fault, WithOutcome)):
+            # Its fault names the object too.
             result = replace(result, fault=faults.setdefault(check.fault.category, check.fault), details=())
         objects.setdefault(result, []).append(check.object)
     return objects

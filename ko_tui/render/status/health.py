@@ -140,11 +140,7 @@ def _unread_lines(text: str, width: int) -> list[Line]:
 
 
 def _notes(health: Health) -> Iterator[str]:
-    for note in filter(None, (*health.comparison_notes, health.omitted_note)):
-        title = (
-            tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
-        )
-        yield join(". ", (title, note.evidence))
+    yield from (join(". ", (note.title, note.evidence)) for note in health.notes)
     if names := [problem.label for problem in health.empty_services]:
         yield tr("Services without endpoints: {names}", names=named(names, MAX_NAMES))
 

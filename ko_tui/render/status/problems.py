@@ -135,11 +135,7 @@ def _findings(overview: Overview) -> Iterator[Finding]:
     yield from health.findings
     for names, why in health.not_read:
         yield Finding.of(PartsUnread(names, why))
-    for note in filter(None, (*health.comparison_notes, health.omitted_note)):
-        title = (
-            tr("Not checked: {names}", names=note.title) if note.severity is Severity.SKIPPED else note.title
-        )
-        yield replace(note, severity=Severity.INFO, title=title)
+    yield from health.notes
     empty = cluster_findings(health.empty_services, {}, health.namespace)
     yield from (replace(note, next_step="") for note in empty)  # Enter runs it
     if health.skipped:

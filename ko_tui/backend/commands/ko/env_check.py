@@ -13,12 +13,12 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.runner import CommandRun
 from ko_tui.backend.access.cluster.tool_errors import lacks_file
 from ko_tui.backend.access.source import Cancel, PodRef
-from ko_tui.backend.commands.ko.node_checks import NodeCheck, check_all_nodes
+from ko_tui.backend.commands.ko.node_checks import NodeCheck, NodeSetting, check_all_nodes
 from ko_tui.backend.commands.query import Frontend, Need, Probe, Query, counting_checks, option
 from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.stack import NO_FORWARDING, Stack
-from ko_tui.backend.model.finding import Finding, OnFindings, Report, plain_facts, quiet
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, quiet
 from ko_tui.backend.model.severity import Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.ovn.output.kernel_statistics import parse_protocol_statistics
@@ -77,27 +77,24 @@ def check_node(cluster: Cluster, node: str, pod: PodRef, cancel: Cancel | None =
     return list(map(Finding.of, (*checks, _geneve_listener(udp_sockets, tunnel_ports, node))))
 
 
-class CniCheck(NodeCheck, frozen=True):
+class CniFiles(NodeCheck, frozen=True):
     key = "cni.configuration"
     title = N_("CNI configuration")
+    evidence = N_("only Kube-OVN's")
+    files: str | None = None
 
 
-class CniUnread(CniCheck, frozen=True):
+class CniUnread(CniFiles, frozen=True):
     severity = Severity.UNKNOWN
     evidence = N_("/etc/cni/net.d cannot be read")
 
 
-class CniNotMounted(CniCheck, frozen=True):
+class CniNotMounted(CniFiles, frozen=True):
     """kube-ovn-cni has an empty directory in place of the node's. "unknown" would set the exit status of every run."""
 
     severity = Severity.SKIPPED
     evidence = N_("not mounted in Kube-OVN 1.13 and later")
     advice = N_("On the node, run: ls /etc/cni/net.d")
-
-
-class CniFiles(CniCheck, frozen=True):
-    evidence = N_("only Kube-OVN's")
-    files: str = ""
 
 
 class OtherCniFiles(CniFiles, frozen=True):
@@ -114,22 +111,17 @@ def _cni_configuration(listing: CommandRun, node: str) -> NodeCheck:
     if not (names := listing.stdout.split()):
         return CniNotMounted(node)
     others = [name for name in names if "kube-ovn.conflist" not in name and not name.endswith((".d", ".bak"))]
-    return OtherCniFiles(node, ", ".join(others)) if others else CniFiles(node)
+    return OtherCniFiles(node, ", ".join(others)) if others else CniFiles(node, "")
 
 
-class ForwardingCheck(NodeCheck, frozen=True):
+class Forwarding(NodeSetting, frozen=True):
     key = NO_FORWARDING
     title = "ip_forward"
 
 
-class ForwardingUnread(ForwardingCheck, frozen=True):
+class ForwardingUnread(Forwarding, frozen=True):
     severity = Severity.UNKNOWN
     evidence = N_("not readable")
-
-
-class Forwarding(ForwardingCheck, frozen=True):
-    evidence = "{value}"
-    value: str
 
 
 class ForwardingOff(Forwarding, frozen=True):
@@ -181,19 +173,16 @@ def _ipv4_sysctl(content: CommandRun, name: str, node: str) -> NodeCheck:
     return RemovedSysctl(node, name) if is_removed else SysctlUnread(node, name)
 
 
-class ChecksumCheck(NodeCheck, frozen=True):
+class Checksums(NodeCheck, frozen=True):
     key = "checksum.errors"
     title = N_("Checksum errors (InCsumErrors)")
+    evidence = N_("none")
+    errors: str | None = None
 
 
-class ChecksumsUnread(ChecksumCheck, frozen=True):
+class ChecksumsUnread(Checksums, frozen=True):
     severity = Severity.UNKNOWN
     evidence = N_("/proc/net/snmp cannot be read")
-
-
-class Checksums(ChecksumCheck, frozen=True):
-    evidence = N_("none")
-    errors: str = ""
 
 
 class BadChecksums(Checksums, frozen=True):
@@ -215,23 +204,19 @@ def _checksum_errors(snmp: CommandRun, node: str) -> NodeCheck:
         for name, count in counts.items()
         if count and name.endswith(".InCsumErrors")
     )
-    return BadChecksums(node, errors) if errors else Checksums(node)
+    return BadChecksums(node, errors) if errors else Checksums(node, "")
 
 
-class SearchCheck(NodeCheck, frozen=True):
+class SearchDomains(NodeCheck, frozen=True):
     key = "dns.search"
     title = N_("DNS search domains")
-    evidence = N_("none")
+    evidence = "{domains}"
+    domains: str | None = None
 
 
-class SearchUnread(SearchCheck, frozen=True):
+class SearchUnread(SearchDomains, frozen=True):
     severity = Severity.UNKNOWN
     evidence = N_("/etc/resolv.conf cannot be read")
-
-
-class SearchDomains(SearchCheck, frozen=True):
-    evidence = "{domains}"
-    domains: str
 
 
 class PublicDomains(SearchDomains, frozen=True):
@@ -246,26 +231,23 @@ def _dns_search(resolv_conf: CommandRun, node: str) -> NodeCheck:
     domains = [domain for line in lines for domain in line.split()[1:]]
     if public := list(filter(_is_public_domain, domains)):
         return PublicDomains(node, ", ".join(public))
-    return SearchDomains(node, ", ".join(domains)) if domains else SearchCheck(node)
+    return SearchDomains(node, ", ".join(domains) or tr("none"))
 
 
 def _is_public_domain(domain: str) -> bool:
     return domain in ("com", "net") or domain.rstrip(".").endswith((".com", ".net", ".org", ".cn"))
 
 
-class AgentCheck(NodeCheck, frozen=True):
+class Agents(NodeCheck, frozen=True):
     key = "firewall.agents"
     title = N_("Security agents")
+    evidence = N_("none detected")
+    agents: str | None = None
 
 
-class AgentsUnread(AgentCheck, frozen=True):
+class AgentsUnread(Agents, frozen=True):
     severity = Severity.UNKNOWN
     evidence = N_("the process list cannot be read")
-
-
-class Agents(AgentCheck, frozen=True):
-    evidence = N_("none detected")
-    agents: str = ""
 
 
 class RunningAgents(Agents, frozen=True):
@@ -280,7 +262,7 @@ def _security_agents(processes: CommandRun, node: str) -> NodeCheck:
     agents = {
         name for name in processes.stdout.split()[1:] if _AGENTS.match(name) and not _HARMLESS.match(name)
     }
-    return RunningAgents(node, ", ".join(sorted(agents))) if agents else Agents(node)
+    return RunningAgents(node, ", ".join(sorted(agents))) if agents else Agents(node, "")
 
 
 class GenevePort(NodeCheck, frozen=True):
@@ -288,9 +270,6 @@ class GenevePort(NodeCheck, frozen=True):
     title = N_("Geneve port (UDP 6081)")
     evidence = N_("{program} is listening")
     program: str = ""
-
-    def facts(self) -> dict[str, object]:
-        return plain_facts(super().facts())
 
 
 class GeneveUnread(GenevePort, frozen=True):

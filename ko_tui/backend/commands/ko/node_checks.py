@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.pods import CNI, runs_commands
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
 from ko_tui.backend.model.fault import Fault, Passed
-from ko_tui.backend.model.finding import Finding, OnFindings, Report, unread
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, plain_facts, unread
 from ko_tui.backend.model.severity import Severity
 from ko_tui.errors import KoError
 from ko_tui.texts.i18n import N_, tr
@@ -19,9 +19,17 @@ NodeChecker = Callable[[Cluster, str, PodRef, Cancel | None], list[Finding]]
 
 
 class NodeCheck(Passed, frozen=True):
-    """A check of the node ``about``. Each has a class, and a variant for each result. By default it has passed."""
+    """A check of the node ``about`` that has passed. Its other results are variants. What was not read is None."""
 
     about: str
+
+    def facts(self) -> dict[str, object]:
+        return {name: value for name, value in plain_facts(super().facts()).items() if value is not None}
+
+
+class NodeSetting(NodeCheck, frozen=True):
+    evidence = "{value}"
+    value: str | None = None
 
 
 class NeedsLiveCluster(Fault, frozen=True):

@@ -76,7 +76,6 @@ class InState(Fault, frozen=True):
 
 
 class StateUnread(InState, frozen=True, kw_only=True):
-    key_titles = ()
     name: str
 
     def facts(self) -> dict[str, object]:
@@ -84,7 +83,6 @@ class StateUnread(InState, frozen=True, kw_only=True):
 
 
 class StateOld(InState, frozen=True, kw_only=True):
-    key_titles = ()
     age: str
 
     def facts(self) -> dict[str, object]:

@@ -168,11 +168,9 @@ class StepUnread(Fault, frozen=True):
 
 
 class JustScheduled(InState, frozen=True):
-    key_titles = ()
     title = N_("it was scheduled only seconds ago")
 
 
 class AwaitsContainers(InState, frozen=True):
-    key_titles = ()
     severity = Severity.UNKNOWN
     title = N_("its containers have not started")

@@ -25,10 +25,9 @@ TARGET_PHRASES: Mapping[Target, str] = {
 }
 
 
-"""The reason of a failure of a pod in a custom VPC that uses the cluster's DNS. Without a VpcDns, it is intended."""
-
-
 class OtherVpcDns(Fault, frozen=True):
+    """A pod in a custom VPC uses the cluster's DNS. Without a VpcDns, the failure is intended."""
+
     key = "other_vpc_dns"
     title = N_("It uses the cluster's DNS at {address}, which its VPC cannot reach.")
     address: str

@@ -52,7 +52,7 @@ from ko_tui.ovn.addresses import in_networks
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.reason import BY_ACLS, Reason
-from ko_tui.texts.i18n import abbreviate, join, plural, tr
+from ko_tui.texts.i18n import abbreviate, join, tr
 
 MAX_CAUSES = 5  # findings without a root; the pods with further causes share the last one
 _HARMLESS_ROWS = (NoDhcpOptions, NoPortSecurity)
@@ -177,25 +177,15 @@ def connection_findings(connections: PodConnections, causes: Sequence[Finding] =
         if (merged := cause.detail(Merged))
         for name in merged.objects
     }
-    return [
-        _with_extent(_finding(failures, root), failures[0], connections)
-        for root, failures in _groups(connections, roots)
-    ]
+    groups = _groups(connections, roots)
+    return [_finding(failures, root, _in_doubt(failures[0], connections)) for root, failures in groups]
 
 
-def _with_extent(finding: Finding, first: PodConnection, connections: PodConnections) -> Finding:
-    """Return the finding of a sample with the number of pods that it leaves in doubt."""
-    count = sum(
-        isinstance(each.fault, LikeSample) for each in connections.check(first.target).unchecked.values()
-    )
-    if not count or first not in connections.followed:
-        return finding
-    effect = plural(
-        count,
-        "{count:,} more pod may be affected. Its routes were not checked.",
-        "{count:,} more pods may be affected. Their routes were not checked.",
-    )
-    return replace(finding, effect=effect)
+def _in_doubt(failure: PodConnection, connections: PodConnections) -> int:
+    """Return the number of pods that the failure of a sample leaves in doubt."""
+    unchecked = connections.check(failure.target).unchecked.values()
+    count = sum(isinstance(each.fault, LikeSample) for each in unchecked)
+    return count if count and failure in connections.followed else 0
 
 
 def blocked_by(connections: PodConnections, kind: str, name: str) -> Iterator[Finding]:
@@ -239,10 +229,10 @@ def _cause_key(failure: ConnectionSummary) -> Hashable:
     return (cause.kind, cause.path, cause.uuid) if cause else isinstance(failure.fault, OtherVpcDns)
 
 
-def _finding(failures: Sequence[PodConnection], root: Finding | None) -> Finding:
+def _finding(failures: Sequence[PodConnection], root: Finding | None, in_doubt: int = 0) -> Finding:
     pods = list(dict.fromkeys(failure.pod for failure in failures))
     targets = list(dict.fromkeys(failure.target for failure in failures))
-    fault = Unreachable(targets[0], failures[0].summary, pods, targets)
+    fault = Unreachable(targets[0], failures[0].summary, pods, targets, in_doubt)
     if root is None:
         return Finding.of(fault)
     return caused_by(

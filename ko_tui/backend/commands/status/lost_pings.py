@@ -45,14 +45,8 @@ def with_examined_path(cluster: Cluster, findings: Sequence[Finding], checked: C
         for problem in reversed(checked.without_explained_losses)
         if isinstance(problem, PingerProblem)
     }
-    first = next(
-        (
-            item
-            for item in findings
-            if (item.fault.category, item.object) in losses and not is_consequence(item)
-        ),
-        None,
-    )
+    causes = (item for item in findings if not is_consequence(item))
+    first = next((item for item in causes if (item.fault.category, item.object) in losses), None)
     traces = state_since_refresh(cluster, _Traces)
     traces.keep_only(loss.connection for loss in losses.values())
     if first is None:

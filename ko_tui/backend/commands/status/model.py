@@ -1,8 +1,9 @@
 """The collected state of the control plane and the nodes."""
 
-from collections.abc import Mapping, Set
+from collections.abc import Iterator, Mapping, Set
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from ko_tui.backend.commands.status.connections import PodConnections
 from ko_tui.backend.commands.status.pingers import PingCount
@@ -255,6 +256,16 @@ class Health(Struct, frozen=True):
         notes = [Finding.of(NotCompared(kinds, reason)) for kinds, reason in self.not_checked]
         objects = self.in_progress
         return [*notes, Finding.of(StillUpdating(len(objects), objects))] if objects else notes
+
+    @property
+    def notes(self) -> Iterator[Finding]:
+        """The :attr:`comparison_notes` and the :attr:`omitted_note`, as they are listed below the problems."""
+        for note in filter(None, (*self.comparison_notes, self.omitted_note)):
+            if note.severity is Severity.SKIPPED:
+                note = replace(
+                    note, severity=Severity.INFO, title=tr("Not checked: {names}", names=note.title)
+                )
+            yield note
 
     @property
     def empty_services(self) -> list[Problem]:

@@ -59,12 +59,9 @@ def with_evidence(
     explained: dict[Finding, Finding] = {}
     for finding in findings:
         fault = finding.fault
-        first = (
-            faults.get((fault.category, finding.object, fault.case))
-            if isinstance(fault, Difference)
-            else None
-        )
-        if first is not None and len(explained) < MAX_EXPLAINED:
+        if not isinstance(fault, Difference) or len(explained) >= MAX_EXPLAINED:
+            continue
+        if first := faults.get((fault.category, finding.object, fault.case)):
             explained[finding] = _add_evidence(cluster, finding, first)
     return [explained.get(finding, finding) for finding in findings]
 

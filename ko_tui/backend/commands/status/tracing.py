@@ -52,7 +52,6 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import Protocol, host_of
 from ko_tui.texts.i18n import N_, join, tr
 
-"""The reason of a failure if a VpcDns has no Service."""
 _VPC_DNS = f"{SwitchLBRule.service_prefix}vpc-dns-"
 MAX_SERVERS = 4  # of DNS and the API, whose nodes are queried for the sake of their clients
 MAX_FEW = 150

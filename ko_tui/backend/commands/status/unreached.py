@@ -44,6 +44,7 @@ class Unreachable(_Loss, frozen=True):
     key_titles = tuple((f"unreachable.{target}", "{pod} cannot reach {names}") for target in TARGET_PHRASES)
     pods: list[str]
     targets: list[Target]
+    in_doubt: int = 0  # the pods that are like a sample among them
 
     @property
     def key(self) -> str:
@@ -73,6 +74,16 @@ class Unreachable(_Loss, frozen=True):
             return self.loss.why
         return tr(
             "{pods}. For {pod}: {why}", pods=self.named, pod=self.loss.request.source, why=self.loss.why
+        )
+
+    @property
+    def impact(self) -> str:
+        if not self.in_doubt:
+            return ""
+        return plural(
+            self.in_doubt,
+            "{count:,} more pod may be affected. Its routes were not checked.",
+            "{count:,} more pods may be affected. Their routes were not checked.",
         )
 
     @property

@@ -33,7 +33,7 @@ from ko_tui.backend.commands.status.passed import passed_checks
 from ko_tui.backend.commands.status.subjects import StatusScope
 from ko_tui.backend.model.facts.switch_ports import LIST_INTERFACES
 from ko_tui.backend.model.fault import Fault, Passed
-from ko_tui.backend.model.finding import Finding, OnFindings, Report, plain_facts, quiet, unread
+from ko_tui.backend.model.finding import Finding, OnFindings, Report, quiet, unread
 from ko_tui.backend.model.names.printed_names import whole_name
 from ko_tui.backend.model.severity import Severity
 from ko_tui.errors import UsageError
@@ -68,20 +68,16 @@ class ConnectionsSkipped(Fault, frozen=True):
 class Interfaces(NodeCheck, frozen=True):
     key = "interface.errors"
     title = N_("Open vSwitch interfaces")
-    evidence = N_("no errors")
     interfaces: str = ""
 
-    def facts(self) -> dict[str, object]:
-        return plain_facts(super().facts())
+    @property
+    def evidence(self) -> str:
+        return self.interfaces or tr("no errors")
 
 
 class LeftoverInterfaces(Interfaces, frozen=True):
     severity = Severity.INFO
     advice = N_("Left over from deleted pods; kube-ovn-cni should have removed them.")
-
-    @property
-    def evidence(self) -> str:
-        return self.interfaces
 
 
 def diagnose(
@@ -230,14 +226,12 @@ def _node_groups(
 
 
 def check_node(cluster: Cluster, node: str, *, cancel: Cancel | None = None) -> list[Finding]:
-    """Check the interfaces of a node. Raises KoError if no command can run there."""
+    """Check for broken interfaces that deleted pods left behind. Raises KoError if no command can run on the node.
+
+    Those of existing pods are problems of their NICs.
+    """
     listing = node_runner(cluster, node, cancel)(cluster.ovs(node), LIST_INTERFACES)
     interfaces = parse_table(require_success(listing).stdout)
-    return _check_interfaces(cluster, node, interfaces)
-
-
-def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[Finding]:
-    """Check for broken interfaces that deleted pods left behind. Those of existing pods are problems of their NICs."""
     cut_off = _pods_without_device(cluster, node, interfaces)
     leftovers = [
         f"{row['name']}: {row['error']}" for row in interfaces if row["error"] and _pod_of(row) not in cut_off

@@ -60,9 +60,8 @@ class UnexpectedOutput(PingerRun, frozen=True):
     evidence = N_("unexpected output")
 
 
-class Ping(NodeCheck, frozen=True):
+class Ping(PingerRun, frozen=True):
     key = "pinger.reached"
-    title = N_("Pinger")
     evidence = "{line}"
     line: str
 

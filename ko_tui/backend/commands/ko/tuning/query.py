@@ -9,7 +9,7 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.pods import DEFAULT_NAMESPACE
 from ko_tui.backend.access.cluster.tool_errors import ToolFailedError, lacks_file, require_success
 from ko_tui.backend.access.source import Cancel, PodRef, ProgramStartError
-from ko_tui.backend.commands.ko.node_checks import NodeCheck, check_all_nodes
+from ko_tui.backend.commands.ko.node_checks import NodeCheck, NodeSetting, check_all_nodes
 from ko_tui.backend.commands.ko.tuning.kernel_modules import module_plan, remove_module
 from ko_tui.backend.commands.query import Frontend, Live, Need, Probe, Query, Write, argument, option
 from ko_tui.backend.commands.report_result import ReportResult, report_result
@@ -135,11 +135,9 @@ def check_settings(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | No
     return [*checks, Finding.of(SwitchSettings(node, settings.partition("\n")[0].strip()))]
 
 
-class SwitchSettings(NodeCheck, frozen=True):
+class SwitchSettings(NodeSetting, frozen=True):
     key = "ovs.other_config"
     title = N_("Open vSwitch settings")
-    evidence = "{value}"
-    value: str
 
 
 def _tunnel_nic(links: Iterable[Link], address: str) -> str:
@@ -148,19 +146,14 @@ def _tunnel_nic(links: Iterable[Link], address: str) -> str:
     return name if _DEVICE_NAME.match(name) else ""
 
 
-class GovernorCheck(NodeCheck, frozen=True):
+class Governor(NodeSetting, frozen=True):
     key = "cpu.governor"
     title = N_("CPU frequency governor")
 
 
-class NoGovernor(GovernorCheck, frozen=True):
+class NoGovernor(Governor, frozen=True):
     severity = Severity.SKIPPED
     evidence = N_("no frequency scaling here (a virtual machine?)")
-
-
-class Governor(GovernorCheck, frozen=True):
-    evidence = "{value}"
-    value: str
 
 
 class SlowGovernor(Governor, frozen=True):
@@ -174,20 +167,17 @@ def _cpu_governor(governor: str, node: str) -> NodeCheck:
     return Governor(node, governor) if governor == "performance" else SlowGovernor(node, governor)
 
 
-class RingCheck(NodeCheck, frozen=True):
+class Rings(NodeCheck, frozen=True):
     key = "nic.ring"
     title = N_("Ring buffers")
+    evidence = N_("{nic}: at their maximum")
     nic: str
+    low: str | None = None
 
 
-class RingsNotReported(RingCheck, frozen=True):
+class RingsNotReported(Rings, frozen=True):
     severity = Severity.SKIPPED
     evidence = N_("{nic}: not reported")
-
-
-class Rings(RingCheck, frozen=True):
-    evidence = N_("{nic}: at their maximum")
-    low: str = ""
 
 
 class SmallRings(Rings, frozen=True):
@@ -206,7 +196,7 @@ def _ring_buffers(output: str, nic: str, node: str) -> NodeCheck:
         for direction, size in _ring_sizes(current).items()
         if size < limits.get(direction, 0)
     ]
-    return SmallRings(node, nic, ", ".join(too_small)) if too_small else Rings(node, nic)
+    return SmallRings(node, nic, ", ".join(too_small)) if too_small else Rings(node, nic, "")
 
 
 def _ring_sizes(section: str) -> dict[str, int]:
