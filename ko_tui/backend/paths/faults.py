@@ -37,6 +37,10 @@ class AtPlace(Fault, frozen=True):
     place: str
 
 
+def as_finding(found: Fault | Finding) -> Finding:
+    return Finding.of(found) if isinstance(found, Fault) else found
+
+
 def place_of(finding: Finding) -> str:
     """Return the place that a finding states, or ""."""
     fault = finding.fault
@@ -99,7 +103,7 @@ class HopRow(AtPlace, frozen=True):
     key_titles = tuple((part.value, "{name}: {text}") for part in Part)
     part: Part
     statement: str
-    effect: Effect
+    packet_effect: Effect
 
     @property
     def key(self) -> str:
@@ -108,10 +112,6 @@ class HopRow(AtPlace, frozen=True):
     @property
     def title(self) -> str:
         return tr("{name}: {text}", name=self.place, text=self.statement)
-
-    @property
-    def packet_effect(self) -> Effect:
-        return self.effect
 
     def facts(self) -> dict[str, object]:
         return {"name": self.place, "text": self.statement, "place": self.place}
@@ -125,7 +125,6 @@ class PhysicalRoute(HopRow, frozen=True):
     """The path depends on a router outside of the cluster."""
 
     key = "physical_route"
-    key_titles = ()
     title: str
 
 

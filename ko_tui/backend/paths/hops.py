@@ -6,8 +6,9 @@ from typing import TypedDict, Unpack
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Detail, Finding
-from ko_tui.backend.paths.faults import HopRow, PhysicalRoute, UnreadRow
+from ko_tui.backend.paths.faults import HopRow, PhysicalRoute, UnreadRow, as_finding
 from ko_tui.ovn.effects import LOSING, Basis, Effect, Part
 from ko_tui.ovn.explain.model import ExplainedStage, PathStep
 from ko_tui.texts.i18n import tr
@@ -57,8 +58,11 @@ class Hop(PathStep, frozen=True):
     unsaved: str = ""
 
     @classmethod
-    def of(cls, part: Part, place: str, finding: Finding, text: str = "", basis: Basis = Basis.READ) -> Hop:
-        """Return the hop for a finding that has a verdict."""
+    def of(
+        cls, part: Part, place: str, found: Fault | Finding, text: str = "", basis: Basis = Basis.READ
+    ) -> Hop:
+        """Return the hop for a fault or finding that has a verdict."""
+        finding = as_finding(found)
         steps = (NextStep.of(finding),) if finding.next_step else ()
         return cls(part, place, text, finding.verdict or Effect.MAY_STOP, basis, finding, next_steps=steps)
 
@@ -148,4 +152,4 @@ def unread_gateway(address: str) -> Hop:
 
 def _on_physical_network(address: str, text: str, title: str) -> Hop:
     fault = PhysicalRoute(address, Part.WIRE, text, Effect.NOT_READ, title)
-    return Hop.of(Part.WIRE, address, Finding.of(fault), text)
+    return Hop.of(Part.WIRE, address, fault, text)

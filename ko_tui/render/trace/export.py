@@ -1,10 +1,9 @@
 """Export an explained trace as text or JSON."""
 
 import time
-from collections.abc import Sequence
 from datetime import datetime
 
-from ko_tui.render.lines import BLANK, Line, plain
+from ko_tui.render.lines import BLANK, plain
 from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.stages import MAX_CELLS, path_lines
@@ -60,13 +59,6 @@ def as_text(result: Connection, origin: str = "") -> str:
     lines = path_lines(result, MAX_CELLS, is_verbose=True)
     if result.datapath is not None:
         lines += [BLANK, [("=== OpenFlow", "")], BLANK, *datapath_lines(result.datapath)]
-    text = [*summary_lines(result), *([origin] if origin else []), *_plain(lines), "", *_commands(result)]
-    return "\n".join(text) + "\n"
-
-
-def _plain(lines: Sequence[Line]) -> list[str]:
-    return [plain(line).rstrip() for line in lines]
-
-
-def _commands(result: Connection) -> list[str]:
-    return [visible(run) for run in shell_commands(result)]
+    stages = (plain(line).rstrip() for line in lines)
+    commands = map(visible, shell_commands(result))
+    return "\n".join([*summary_lines(result), *([origin] if origin else []), *stages, "", *commands]) + "\n"

@@ -105,14 +105,10 @@ def _advice(result: Connection, keys: Mapping[str, str]) -> str:
 
 
 def _advice_to_open(cause: ObjectRef, keys: Mapping[str, str]) -> str:
-    key = keys["object"]
+    name = f"{cause.kind} {cause.path}".strip()
     if "_" in cause.kind:  # a northbound row, which has no name of its own
-        return tr(
-            "[{press}] open {name}",
-            press=key,
-            name=tr(_ROW_NAMES.get(cause.kind, N_("its database row"))),
-        )
-    return tr("[{press}] open {name}", press=key, name=f"{cause.kind} {cause.path}".strip())
+        name = tr(_ROW_NAMES.get(cause.kind, N_("its database row")))
+    return tr("[{press}] open {name}", press=keys["object"], name=name)
 
 
 def _endpoint_lines(result: Connection, width: int) -> list[Line]:

@@ -95,11 +95,13 @@ def stage_title(stage: ExplainedStage) -> str:
 def stage_entries(stages: Sequence[ExplainedStage], index: int, selected: str = "") -> StageEntries:
     """Return what a card can show of stage ``index``. The ``selected`` register or field is marked."""
     stage = stages[index]
-    *action, owner = _flow_entries(stage)
     priority: Line = [(f" {priority_label(stage.stage.priority)}", "dim")]
     return StageEntries(
         table=_table_entry(stage),
-        flow=[CardEntry(tr("Match"), [*match_parts(stage), priority], is_sentence=True), *action, owner],
+        flow=[
+            CardEntry(tr("Match"), [*match_parts(stage), priority], is_sentence=True),
+            *_flow_entries(stage),
+        ],
         reads=CardEntry(tr("Reads"), read_items(stages, index, selected)),
         writes=[
             CardEntry(tr("Sets"), [register_pieces(register, selected) for register in values_first(stage)]),

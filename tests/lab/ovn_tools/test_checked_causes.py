@@ -11,7 +11,7 @@ from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
-from ko_tui.backend.paths.diagnosis.service_faults import BalancedForOutside
+from ko_tui.backend.paths.diagnosis.service_rules import BalancedForOutside
 from tests.support.changed_rows import ChangedCluster
 from tests.support.examples.vms import TAP, make_vm
 from tests.support.prerequisites import needs_ovn

@@ -30,7 +30,7 @@ from ko_tui.backend.network.objects.subject import ObjectSettings
 from ko_tui.backend.network.ports.binding import Unexplained
 from ko_tui.backend.network.ports.interface import InterfaceDown
 from ko_tui.backend.paths.diagnosis.model import CauseOf
-from ko_tui.backend.paths.diagnosis.service_faults import SwitchVip
+from ko_tui.backend.paths.diagnosis.service_rules import SwitchVip
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.neighbour import UnresolvedNextHop
 from ko_tui.errors import ClusterError

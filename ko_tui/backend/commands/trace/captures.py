@@ -67,18 +67,16 @@ def with_recorded_capture(result: Connection, record: RecordedCapture) -> Connec
 def with_captures(result: Connection, capture: Captured) -> Connection:
     """Return a trace with the counts of finished captures, and with their verdict where they show more."""
     record, loss = capture
-    notes = (Finding.of(CaptureNote(note)) for note in record.notes)
     attempts = result.attempts
     if loss:
         attempts += (Hop.of(Part.CAPTURE, record.place, loss, basis=Basis.OBSERVED),)
     elif record.is_delivered and result.works is not False:  # older connections may outlast a fault
-        finding = Finding.of(PacketsArrive())
         attempts = (
             *(hop for hop in attempts if hop.passes),
-            Hop.of(Part.CAPTURE, "", finding, basis=Basis.OBSERVED),
+            Hop.of(Part.CAPTURE, "", PacketsArrive(), basis=Basis.OBSERVED),
         )
     return replace(
-        result.noting(*notes, replacing=(CaptureNote,)),
+        result.noting(*map(CaptureNote, record.notes), replacing=(CaptureNote,)),
         attempts=attempts,
         counts=record.points,
         packets=replace(result.packets, capture=record),

@@ -7,7 +7,6 @@ from ko_tui.backend.access.kinds.pods import CLUSTER_DNS
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.workloads import DNS_NOT_CHECKED
 from ko_tui.backend.model.advice import own_command
-from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import named_sender
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.crashed_checks import trace_check
@@ -75,7 +74,7 @@ def add_name_lookup(
         frontend.note(tr(DNS_NOT_CHECKED))
         return result.depending_on(Hop(Part.DNS, client, basis=Basis.ASSUMED))
     text = lookup.diagnosis.headline if lookup else tr("not read up to the name server")
-    return result.depending_on(Hop.unread(Part.DNS, client, Finding.of(LookupUnread()), text))
+    return result.depending_on(Hop.of(Part.DNS, client, LookupUnread(), text))
 
 
 def _failed_lookup(client: str, lookup: Connection, *, is_reachable: bool) -> Hop:
@@ -88,8 +87,8 @@ def _failed_lookup(client: str, lookup: Connection, *, is_reachable: bool) -> Ho
         title = tr("The address is reachable, but {text}", text=title)
     command = own_command("trace", client, lookup.plan.request.destination, "udp", "53")
     advice = tr("Trace the lookup: {command}", command=command)
-    finding = Finding.of(DnsLookup(title, advice, Effect.STOPS_SOME if is_partial else Effect.STOPS))
-    return Hop.of(Part.DNS, client, finding, f"{lookup.plan.dialled}: {lookup.diagnosis.headline}")
+    fault = DnsLookup(title, advice, Effect.STOPS_SOME if is_partial else Effect.STOPS)
+    return Hop.of(Part.DNS, client, fault, f"{lookup.plan.dialled}: {lookup.diagnosis.headline}")
 
 
 def _trace_lookup(

@@ -79,7 +79,7 @@ def _with_probe(cluster: Cluster, result: Connection, cancel: Cancel, on_failure
         if source and source.has_seen_failure:
             return result.depending_on(Hop.unread(Part.PROBE, "", unread_finding(error)))
         title = tr("The probe did not run. {why}", why=error.what)
-        return result.noting(Finding.of(ProbeNotRun(join(" ", filter(None, (title, error.advice))))))
+        return result.noting(ProbeNotRun(join(" ", filter(None, (title, error.advice)))))
 
 
 def with_counted_probe(cluster: Cluster, result: Connection, cancel: Cancel) -> Connection:
@@ -93,7 +93,7 @@ def with_counted_probe(cluster: Cluster, result: Connection, cancel: Cancel) -> 
         capture = captured(result, source.follow(result, count))
     except KoError as failure:
         why = UnreadError.of(failure, N_("probe")).what
-        return probed.noting(Finding.of(ProbeNotCounted(why)))
+        return probed.noting(ProbeNotCounted(why))
     return with_captures(probed, capture)
 
 
@@ -162,8 +162,8 @@ class _Probe:
         if deciding_hop(result) is hop and not read.works:
             severity = Severity.INFO if read.works is None else Severity.WARNING
             fault = ProbeDiffers(severity, tr("Without the probe: {text}", text=read.headline))
-            result = result.noting(Finding.of(fault))
-        return result.noting(*(Finding.of(ProbeLimit(limit)) for limit in self._limits))
+            result = result.noting(fault)
+        return result.noting(*map(ProbeLimit, self._limits))
 
     def _first_count(self) -> int:
         """Return 1, unless connections can take several paths."""
@@ -309,7 +309,7 @@ class _Probe:
         """Repeat the attempt under captures. Return None if they fail or are cancelled."""
         title = tr("{why}; repeating the attempt under packet captures", why=self._summary())
         verdict = Effect.MAY_STOP if self._source.is_silent else Effect.STOPS
-        hop = Hop.of(Part.PROBE, "", Finding.of(ProbeFailed(verdict, title)), basis=Basis.OBSERVED)
+        hop = Hop.of(Part.PROBE, "", ProbeFailed(verdict, title), basis=Basis.OBSERVED)
         self._on_failure(replace(result, attempts=(hop,)))
         try:
             return self._source.capture(result, _repeat_count(len(self._source.responses)))

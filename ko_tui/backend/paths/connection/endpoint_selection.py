@@ -8,8 +8,7 @@ from collections.abc import Collection, Iterator, Sequence
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.model.fault import Note
-from ko_tui.backend.model.finding import Finding
+from ko_tui.backend.model.fault import Fault, Note
 from ko_tui.backend.model.flows.groups import node_groups
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.services.endpoints import backend_pods, ready_endpoints
@@ -44,7 +43,7 @@ class OmittedEndpoints(TextOnly, frozen=True):
     endpoints: str
 
 
-def selection_notes(cluster: Cluster, result: Connection, cancel: Cancel | None) -> Iterator[Finding]:
+def selection_notes(cluster: Cluster, result: Connection, cancel: Cancel | None) -> Iterator[Fault]:
     """Yield the notes on how a load balancer of OVN selects the endpoint."""
     leg = result.leg
     if leg.plan.proxied:
@@ -57,10 +56,10 @@ def selection_notes(cluster: Cluster, result: Connection, cancel: Cancel | None)
         else ()
     )
     if _SOURCE_FIELDS[leg.plan.packet.family] in fields and _ADDRESS_FIELDS.issuperset(fields):
-        yield Finding.of(SourceHash(leg.plan.packet.ip_src, sorted(fields)))
+        yield SourceHash(leg.plan.packet.ip_src, sorted(fields))
 
 
-def _omitted_endpoints(cluster: Cluster, leg: Leg) -> Iterator[Finding]:
+def _omitted_endpoints(cluster: Cluster, leg: Leg) -> Iterator[Fault]:
     """Yield a note on the ready endpoints that the flow does not balance to. Every connection still works."""
     service = leg.plan.service
     used = set(map(host_of, leg.service_endpoints))
@@ -70,11 +69,11 @@ def _omitted_endpoints(cluster: Cluster, leg: Leg) -> Iterator[Finding]:
     if len(omitted) in (0, len(ready)):
         return
     if uses_local_backends(leg.flows.trace):
-        yield Finding.of(LocalEndpoints())
+        yield LocalEndpoints()
         return
     pods = backend_pods(cluster, service)
     names = endpoint_names({address: pods.get(host_of(address), "") for address in omitted})
-    yield Finding.of(OmittedEndpoints(len(omitted), len(ready), service.key, names))
+    yield OmittedEndpoints(len(omitted), len(ready), service.key, names)
 
 
 def _fields_in_flows(result: Leg) -> Collection[str]:

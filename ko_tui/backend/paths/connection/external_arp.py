@@ -12,7 +12,6 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.model.facts.ports import known_bindings
-from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.connection.crashed_checks import trace_check
 from ko_tui.backend.paths.connection.model import Connection
@@ -60,7 +59,9 @@ def check_external_arp(cluster: Cluster, connection: Connection) -> Connection:
             and (option := _option_to_flood(resolution))
             and not _is_answered(resolution, (port, result.plan.packet.inport, *result.traced.outputs))
         ):
-            return connection.depending_on(Hop.of(Part.NEIGHBOUR, address, _finding(address, option)))
+            command = nbctl_command("set", "NB_Global", ".", f"options:{option}=true")
+            fault = ArpNotFlooded(command, "ND" if ":" in address else "ARP", address, option)
+            return connection.depending_on(Hop.of(Part.NEIGHBOUR, address, fault))
     return connection
 
 
@@ -111,8 +112,3 @@ def _option_to_flood(resolution: Resolution) -> str:
 
 def _is_answered(resolution: Resolution, owners: Sequence[str]) -> bool:
     return bool(resolution.mac or set(owners).intersection(resolution.trace.traced.outputs))
-
-
-def _finding(address: str, option: str) -> Finding:
-    command = nbctl_command("set", "NB_Global", ".", f"options:{option}=true")
-    return Finding.of(ArpNotFlooded(command, "ND" if ":" in address else "ARP", address, option))

@@ -3,7 +3,6 @@
 from typing import ClassVar
 
 from ko_tui.backend.model.facts.stack import NO_FORWARDING
-from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.traits import Trait
 from ko_tui.backend.paths.connection.record import PathEnds
 from ko_tui.backend.paths.faults import AtPlace, Loss
@@ -26,7 +25,7 @@ class KernelFault(Loss, AtPlace, frozen=True):
 
     def end(self) -> PathEnds:
         """Return the end of a path by this fault."""
-        return PathEnds(Hop.of(self.part, self.place, Finding.of(self), self.text("brief")))
+        return PathEnds(Hop.of(self.part, self.place, self, self.text("brief")))
 
 
 class RouteFault(KernelFault, frozen=True):

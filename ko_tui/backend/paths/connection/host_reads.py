@@ -103,9 +103,7 @@ def receivers_of(model: Model, target: Endpoint) -> Sequence[Endpoint]:
 def walk_hosts(cluster: Cluster, logical: Connection) -> Connection:
     """Return a connection whose paths were read on the hosts. ``logical`` has those from the databases alone."""
     if len(logical.path.legs) > 1:
-        return logical.showing(
-            logical.path.followed_by(Hop.unread(Part.ROUTE, "", Finding.of(HairpinUnread())))
-        )
+        return logical.showing(logical.path.followed_by(Hop.of(Part.ROUTE, "", HairpinUnread())))
     predicted = replace(logical.leg, model=current_model(cluster))
     first = _first_walk(logical, predicted)
     path = path_of_walk(first, logical.path, predicted)
@@ -164,7 +162,7 @@ def _from_walks(
         )
     worst = read.path if logical.is_pinned else worst_path(read)
     shown = next(address for address, path in paths.items() if path is worst)
-    gap = Hop.unread(Part.SOCKET, "", Finding.of(EndpointsUnread(len(walks))))
+    gap = Hop.of(Part.SOCKET, "", EndpointsUnread(len(walks)))
     paths |= {address: known.get(address, Path(worst.legs, ())).followed_by(gap) for address in unread}
     order = [address for address in known | paths if address in paths]
     named = (

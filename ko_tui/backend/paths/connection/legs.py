@@ -6,7 +6,6 @@ from itertools import takewhile
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.endpoints import Endpoint
-from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import find_destination
 from ko_tui.backend.paths.connection import faults
 from ko_tui.backend.paths.connection.hosts import Host
@@ -37,7 +36,6 @@ _TCP_ACK = 0x10
 class AckDropped(Composed, FlowEnd, frozen=True):
     """An ACL drops the ACK that completes a handshake."""
 
-    key_titles = ()
     advice: str
 
 
@@ -112,7 +110,7 @@ class Legs:
         ):
             advice = next_step("acl", switch=outcome.datapath).text
             fault = AckDropped(Reason.ACL, ack.flows.headline, Effect.STOPS, advice)
-            raise PathEnds(Hop.of(Part.ACL, outcome.datapath, Finding.of(fault)))
+            raise PathEnds(Hop.of(Part.ACL, outcome.datapath, fault))
 
     def _trace_request(self, plan: TracePlan) -> Leg:
         leg = self.predicted

@@ -3,7 +3,6 @@
 from msgspec.structs import replace
 
 from ko_tui.backend.model.fault import Fault
-from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.unsent import unsent_fault
 from ko_tui.backend.paths.hops import Hop, obstacle
@@ -33,9 +32,7 @@ def walk_request(plan: TracePlan, trace: TraceLeg) -> Path:
         leg = None if path.end.stops else trace_past_gateway(path.legs[0], trace)
     except NoDestinationMacError as error:
         title = join(" ", (path.end.statement.title, error.what))
-        return path.followed_by(
-            Hop.of(Part.NEIGHBOUR, "", Finding.of(NoGatewayBackend(title, error.verdict)))
-        )
+        return path.followed_by(Hop.of(Part.NEIGHBOUR, "", NoGatewayBackend(title, error.verdict)))
     return _continued(path, leg) if leg else path
 
 
@@ -55,7 +52,7 @@ def walk_to_endpoint(plan: TracePlan, endpoint: str, trace: TraceLeg, first: Pat
         return walk_request(replace(plan, lb_dst=endpoint), trace)
     except NoDestinationMacError as error:  # a proxy has chosen an address that no port has
         fault = replace(unsent_fault(error), advice="", packet_effect=error.verdict)
-        return Path(first.legs, (Hop.of(Part.NEIGHBOUR, "", Finding.of(fault)),))
+        return Path(first.legs, (Hop.of(Part.NEIGHBOUR, "", fault),))
 
 
 def walk_neighbours(path: Path) -> Path:

@@ -2,7 +2,6 @@
 
 from ko_tui.backend.model.facts.meters import meter_drops, meter_owner, meter_switches
 from ko_tui.backend.model.fault import Fault
-from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import unread_finding
 from ko_tui.backend.model.unread import UnreadError, read_or
 from ko_tui.backend.paths.hops import Hop
@@ -66,4 +65,4 @@ def _read(leg: Leg, meter: Meter) -> Hop:
     fault = MeterDrops(
         stage.datapath, node, drops.dropped, drops.packets, text, stage.stage.match, others, effect, rule
     )
-    return Hop.of(hop.part, hop.place, Finding.of(fault), text)
+    return Hop.of(hop.part, hop.place, fault, text)

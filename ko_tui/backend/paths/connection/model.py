@@ -10,6 +10,7 @@ from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.paths.connection import explanation, judge, view
 from ko_tui.backend.paths.connection.data import ConnectionData, Path
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
+from ko_tui.backend.paths.faults import as_finding
 from ko_tui.backend.paths.hops import Hop
 from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.ovn.explain.model import ExplainedTrace
@@ -54,8 +55,7 @@ class Connection(ConnectionData, frozen=True, dict=True):
         """Return the connection with further hops that all paths share."""
         return replace(self, shared=self.shared + hops)
 
-    def noting(self, *notes: Finding, replacing: tuple[type[Fault], ...] = ()) -> Connection:
+    def noting(self, *notes: Fault | Finding, replacing: tuple[type[Fault], ...] = ()) -> Connection:
         """Return the connection with further notes, and without those of the classes ``replacing``."""
-        return replace(
-            self, notes=(*(note for note in self.notes if not isinstance(note.fault, replacing)), *notes)
-        )
+        kept = (note for note in self.notes if not isinstance(note.fault, replacing))
+        return replace(self, notes=(*kept, *map(as_finding, notes)))

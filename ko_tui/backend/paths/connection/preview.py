@@ -1,5 +1,7 @@
 """A trace for a form that is being edited. It runs no command in the cluster."""
 
+from functools import partial
+
 from msgspec.structs import replace
 
 from ko_tui.backend.access.cluster.connection import Cluster
@@ -55,10 +57,7 @@ def trace_by_flows(cluster: Cluster, plan: TracePlan) -> Connection | None:
     """
     if not has_current_simulator(cluster):
         return None
-
-    def simulate(plan: TracePlan, connections: Tracker | None = None) -> Leg:
-        return _simulate(cluster, plan, connections)
-
+    simulate = partial(_simulate, cluster)
     with collecting_crashes() as crashes:
         result = trace_deciding_packet(trace_worst_next_hop(simulate(plan), simulate), simulate)
     return Connection((Path.of(result),), shared=crash_hops(crashes))
@@ -79,7 +78,7 @@ def simulate_plan(cluster: Cluster, plan: TracePlan, connections: Tracker | None
     return simulation
 
 
-def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) -> Leg:
+def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None = None) -> Leg:
     simulation = simulate_plan(cluster, plan, connections)
     trace = simulation.trace()
     bindings = last_bindings(cluster)

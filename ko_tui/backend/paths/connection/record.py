@@ -165,5 +165,5 @@ def reading(part: Part, place: str) -> Iterator[None]:
         title = error.what
         if not isinstance(failure, NoDestinationMacError):  # that concerns the next hop, and not this place
             title = tr("{name} could not be read: {why}", name=place, why=title)
-        finding = Finding.of(PartUnread(place, title, error.advice, error.is_not_saved))
-        raise PathEnds(Hop.unread(part, place, finding, tr("not read: {why}", why=error.what))) from None
+        fault = PartUnread(place, title, error.advice, error.is_not_saved)
+        raise PathEnds(Hop.of(part, place, fault, tr("not read: {why}", why=error.what))) from None

@@ -4,7 +4,6 @@ from msgspec.structs import replace
 
 from ko_tui.backend.access.recorded import RecordedConnection
 from ko_tui.backend.model.fault import Fault, Note
-from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.paths.connection.data import Path
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.faults import PossibleLoss, TextOnly
@@ -56,9 +55,8 @@ class OutdatedPackets(TextOnly, frozen=True):
 
 def as_recorded(result: Connection, at: str) -> Connection:
     """Return a connection with the time at which its last part was recorded, ready for its recorded packets."""
-    note = Finding.of(RecordedAt(at))
     shared = tuple(hop for hop in result.shared if hop.part is not Part.PROBE)
-    return replace(result.noting(note, replacing=(RecordingNote,)), shared=shared, recorded_at=at)
+    return replace(result.noting(RecordedAt(at), replacing=(RecordingNote,)), shared=shared, recorded_at=at)
 
 
 def checked_replay(result: Connection, recording: RecordedConnection) -> Connection:
@@ -67,13 +65,13 @@ def checked_replay(result: Connection, recording: RecordedConnection) -> Connect
     # A loss in OVN needs no output of a node.
     is_lost_in_ovn = result.works is False and not result.path.end.text
     if recording.works is None and (is_lost_in_ovn or (result.works and not recording.has_gap)):
-        result = result.noting(Finding.of(RecordedUnchecked()))
+        result = result.noting(RecordedUnchecked())
     elif result.works not in (None, recording.works):
-        doubt = Hop.of(Part.RECORDING, "", Finding.of(RecordingDiffers()))
+        doubt = Hop.of(Part.RECORDING, "", RecordingDiffers())
         return replace(result, paths=(Path(result.path.legs, (doubt,)),), shown=0)
     if result.works and recording.packets.show_failure:
-        result = result.noting(Finding.of(HasRecordedPackets()))
-        return result.depending_on(Hop.of(Part.PROBE, "", Finding.of(RecordedFailure())))
+        result = result.noting(HasRecordedPackets())
+        return result.depending_on(Hop.of(Part.PROBE, "", RecordedFailure()))
     return result
 
 
@@ -87,5 +85,5 @@ def unless_outdated(
     agrees = replayed.works is read.works and not (have_arrived and read.works is False)
     if (is_same_path or agrees) and not result.diagnosis.find(RecordingDiffers):
         return replayed
-    note = Finding.of(OutdatedPackets(time_text(replayed.recorded_at)))
+    note = OutdatedPackets(time_text(replayed.recorded_at))
     return result.noting(note, replacing=(RecordingNote, OutdatedPackets))

@@ -103,7 +103,7 @@ def walk_reply(
         return path
     if not reads_kernels and _depends_on_masquerade(reply, request):
         node = request.plan.source.node
-        end: Hop | None = Hop.unread(Part.NAT, node, Finding.of(MasqueradeUnread(node))).in_reply()
+        end: Hop | None = Hop.of(Part.NAT, node, MasqueradeUnread(node)).in_reply()
     else:
         end = _reply_obstacle(reply, request)
     return replace(
@@ -160,7 +160,7 @@ def lost_reply(reply: Leg, why: str) -> Hop:
 
 
 def _loss(part: Part, why: str, *steps: NextStep) -> Hop:
-    return replace(Hop.of(part, "", Finding.of(ReplyLost(why))), next_steps=steps)
+    return replace(Hop.of(part, "", ReplyLost(why)), next_steps=steps)
 
 
 def _plan_traceable_reply(cluster: Cluster, result: Leg, known: Mapping[str, Endpoint]) -> TracePlan | None:

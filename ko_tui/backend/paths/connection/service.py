@@ -1,6 +1,6 @@
 """A trace to a Service. A connection may be sent to any of its endpoints, so each of them is checked."""
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Sequence
 from functools import partial
 
 from msgspec.structs import replace
@@ -26,10 +26,10 @@ from ko_tui.backend.paths.connection.logical_walk import walk_neighbours, walk_r
 from ko_tui.backend.paths.connection.model import Connection
 from ko_tui.backend.paths.connection.reply import walk_reply
 from ko_tui.backend.paths.diagnosis.flow_notes import EndpointNote
-from ko_tui.backend.paths.diagnosis.service_faults import RequestedBackend
+from ko_tui.backend.paths.diagnosis.service_rules import RequestedBackend
 from ko_tui.backend.paths.faults import Composed
 from ko_tui.backend.paths.hops import Hop, obstacle
-from ko_tui.backend.paths.trace.model import Leg, TracePlan
+from ko_tui.backend.paths.trace.model import Leg
 from ko_tui.backend.paths.trace.plan import make_plan
 from ko_tui.backend.paths.trace.quick import QuickTracer
 from ko_tui.backend.paths.trace.run import trace_leg
@@ -84,17 +84,17 @@ def _to_all(cluster: Cluster, first: Connection, cancel: Cancel | None) -> Conne
     except ExecCancelledError, RequestCancelledError:
         raise
     except KoError as error:
-        finding = Finding.of(
-            EndpointsNotTraced(len(first.leg.service_endpoints), error.what, error.next_step)
-        )
-        return first.depending_on(Hop.unread(Part.SERVICE, "", finding))
+        fault = EndpointsNotTraced(len(first.leg.service_endpoints), error.what, error.next_step)
+        return first.depending_on(Hop.of(Part.SERVICE, "", fault))
     ranks = {
         address: (not path.end.is_loss, path.end.passes, host_of(address) in first.plan.source.ips)
         for address, path in paths.items()
     }
     addresses = sorted(first.leg.service_endpoints, key=ranks.__getitem__)
     result = replace(first, paths=tuple(paths[address] for address in dict.fromkeys(addresses)))
-    result = result.depending_on(*_unread_nodes(first.plan, nodes))
+    if nodes.left_out:
+        unread = NodesNotChecked(len(nodes.left_out), nodes.left_out)
+        result = result.depending_on(Hop.of(Part.NODE, first.plan.service.key, unread))
     traced = next(filter(first.leg.went_to, addresses), None)
     if traced and ranks[traced] == ranks[addresses[0]]:
         return _showing(result, traced, first.path, cancel)
@@ -179,12 +179,6 @@ def _walk_all(
                 walk_neighbours(walk_reply(path, trace, known)), endpoint=endpoint, reply_leg=None
             )
     return paths
-
-
-def _unread_nodes(plan: TracePlan, nodes: NodeLimit) -> Iterator[Hop]:
-    if nodes.left_out:
-        finding = Finding.of(NodesNotChecked(len(nodes.left_out), nodes.left_out))
-        yield Hop.unread(Part.NODE, plan.service.key, finding)
 
 
 def _known_pods(cluster: Cluster, service: Endpoint, backends: Sequence[str]) -> list[Endpoint]:

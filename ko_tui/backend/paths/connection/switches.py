@@ -89,7 +89,7 @@ def check_switches(cluster: Cluster, walks: Sequence[Walk]) -> Sequence[Walk]:
     """Return the walks with what the nodes do with their packets. The traces on a node share their execs."""
     if may_differ_from_nodes(cluster):  # a current flow would look as if it had been added by hand
         for walk in walks:
-            walk.record.request.append(Hop.unread(Part.OPENFLOW, "", Finding.of(PartlyRead())))
+            walk.record.request.append(Hop.of(Part.OPENFLOW, "", PartlyRead()))
         return walks
     legs = [leg for walk in walks for leg in _traceable(walk)]
     traces = [cache(partial(trace_datapath, cluster, leg, seconds=SECONDS, retries=0)) for leg in legs]
@@ -256,10 +256,7 @@ def _repeat_last_pass(leg: Leg, trace: DatapathTrace) -> None:
     is_foreign_drop = end_of(repeated) == "dropped" and any(map(is_foreign, lookups[-1:]))
     if restoring and is_foreign_drop and lookups[-1].rule.table > restoring[-1]:
         dropped = replace(last, lookups=lookups, end="dropped")
-        ends = tr("dropped")
-        raise PathEnds(
-            Hop.of(Part.OPENFLOW, f"node/{last.node}", _difference(leg, DatapathTrace([dropped]), ends), ends)
-        )
+        raise _end_on_node(leg, DatapathTrace([dropped]), tr("dropped"))
 
 
 def _check_reply_from_outside(walk: Walk, record: PathRecord) -> None:
@@ -366,9 +363,13 @@ def _pass_veth(leg: Leg, node: str, port: str, direction: Direction) -> None:
 
 def _check_end(leg: Leg, trace: DatapathTrace) -> None:
     if ends := _other_end(leg, trace):
-        raise PathEnds(
-            Hop.of(Part.OPENFLOW, f"node/{trace.passes[-1].node}", _difference(leg, trace, ends), ends)
-        )
+        raise _end_on_node(leg, trace, ends)
+
+
+def _end_on_node(leg: Leg, trace: DatapathTrace, ends: str) -> PathEnds:
+    return PathEnds(
+        Hop.of(Part.OPENFLOW, f"node/{trace.passes[-1].node}", _difference(leg, trace, ends), ends)
+    )
 
 
 def _other_end(leg: Leg, trace: DatapathTrace) -> str:

@@ -84,5 +84,5 @@ def trace_reply(
     except ExecCancelledError, RequestCancelledError:
         raise
     except KoError as error:
-        finding = Finding.of(ReplyNotTraced(error.what, error.next_step))
-        return result.showing(replace(result.path, reply=(Hop.unread(Part.REPLY, "", finding),)))
+        unread = Hop.of(Part.REPLY, "", ReplyNotTraced(error.what, error.next_step))
+        return result.showing(replace(result.path, reply=(unread,)))

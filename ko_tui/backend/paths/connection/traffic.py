@@ -16,6 +16,7 @@ from ko_tui.backend.model.facts.traffic import (
     outgoing_traffic,
     traffic_reads,
 )
+from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
@@ -117,13 +118,13 @@ def with_traffic(
     needs_delivered = own is None  # with it, the caller lists only failures
     own = own or outgoing_traffic(model, plan.client, plan.dialled)
     seen, unread = _seen(model, result, own)
-    result = result.noting(
-        *(Finding.of(TrafficUnread(plan.client.display_key, error.what)) for error in unread[:1])
-    )
+    if unread:
+        result = result.noting(TrafficUnread(plan.client.display_key, unread[0].what))
     is_balanced = not (plan.proxied or result.leg.observed.gateway)
     if failure := find_failure(seen, result.leg.service_endpoints if is_balanced else ()):
         return replace(result, traffic=_failure_hop(result, failure, seen))
-    result = result.noting(*_other_family_notes(result, own))
+    if failure := find_failure(in_other_family(result, own)):
+        result = result.noting(OtherFamilyFails(_failure_title(plan, failure.connections[0].target, failure)))
     if not any(each.backend for each in _to_target(result, own.connections)):
         # Without conntrack, a later attempt that failed has left no sign.
         seen = [each for each in seen if each.age < ONGOING_SECONDS]
@@ -155,9 +156,12 @@ def _with_successes(
         doubtful = {address for address, path in result.endpoints.items() if not path.end.passes}
         if new and (len(doubtful) == len(result.paths) or doubtful <= {each.backend for each in new}):
             return replace(result, traffic=_success_hop(result, new))
-        return result.noting(Finding.of(WorkedEarlier(successes[0].age)))
+        return result.noting(WorkedEarlier(successes[0].age))
     if not _cover_endpoints(result, successes):
-        return result.noting(_some_endpoints_note(result, successes))
+        age = successes[0].age
+        if reached := result.endpoints.keys() & {each.backend for each in successes}:
+            return result.noting(ReachedSomeEndpoints(age, _names(result, reached)))
+        return result.noting(ReachedUnknownEndpoint(age))
     if result.plan.packet.protocol is Protocol.UDP:  # its entry shows one request and the reply
         return replace(result, traffic=_success_hop(result, successes))
     longest = MAX_CONFIRM_SECONDS if needs_delivered else 0
@@ -166,18 +170,18 @@ def _with_successes(
     new = _next_successes(model, result, own, successes, longest, cancel)
     if new and _cover_endpoints(result, new):
         return replace(result, traffic=_success_hop(result, new))
-    return result.noting(Finding.of(ClosedNormally(successes[0].age)))
+    return result.noting(ClosedNormally(successes[0].age))
 
 
 def _cover_endpoints(result: Connection, successes: Iterable[SeenConnection]) -> bool:
     return len(result.paths) == 1 or result.endpoints.keys() <= {each.backend for each in successes}
 
 
-def _doubt_about(successes: Sequence[SeenConnection], seen: Sequence[SeenConnection]) -> Finding | None:
+def _doubt_about(successes: Sequence[SeenConnection], seen: Sequence[SeenConnection]) -> Fault | None:
     """Return a note if other connections may be failing in a way that looks the same as a healthy one."""
     if resets := [each for each in in_state(seen, State.RESET) if each.age <= RECENT_SECONDS]:
-        return Finding.of(ResetAfterHandshake(resets[0].age))
-    return Finding.of(ClientStopped(successes[0].age)) if has_stopped(successes) else None
+        return ResetAfterHandshake(resets[0].age)
+    return ClientStopped(successes[0].age) if has_stopped(successes) else None
 
 
 def _has_traffic(plan: TracePlan) -> bool:
@@ -281,14 +285,6 @@ def _next_successes(
     return [each for each in new if each.age + 1 <= seconds]
 
 
-def _some_endpoints_note(result: Connection, successes: Sequence[SeenConnection]) -> Finding:
-    reached = result.endpoints.keys() & {each.backend for each in successes}
-    age = successes[0].age
-    return Finding.of(
-        ReachedSomeEndpoints(age, _names(result, reached)) if reached else ReachedUnknownEndpoint(age)
-    )
-
-
 def in_other_family(result: Connection, own: Traffic) -> list[SeenConnection]:
     """Return the connections of a client to the same destination and port, by its address of the other IP family."""
     plan = result.plan
@@ -300,12 +296,6 @@ def in_other_family(result: Connection, own: Traffic) -> list[SeenConnection]:
     return [each for each in others if each.protocol == plan.packet.protocol and each.target in targets]
 
 
-def _other_family_notes(result: Connection, own: Traffic) -> Iterator[Finding]:
-    if failure := find_failure(in_other_family(result, own)):
-        title = _failure_title(result.plan, failure.connections[0].target, failure)
-        yield Finding.of(OtherFamilyFails(title))
-
-
 def _failure_title(plan: TracePlan, target: str, failure: Failure) -> str:
     return tr(FAILED_CONNECTIONS, source=plan.client.display_key, target=target, text=failure.text)
 
@@ -313,10 +303,8 @@ def _failure_title(plan: TracePlan, target: str, failure: Failure) -> str:
 def _success_hop(result: Connection, successes: Sequence[SeenConnection]) -> Hop:
     client = result.plan.client.display_key
     age = successes[0].age
-    finding = Finding.of(ConnectionWorked(client, result.plan.dialled, age))
-    return Hop.of(
-        Part.TRAFFIC, client, finding, tr("a connection worked {age} s ago", age=age), Basis.OBSERVED
-    )
+    fault = ConnectionWorked(client, result.plan.dialled, age)
+    return Hop.of(Part.TRAFFIC, client, fault, tr("a connection worked {age} s ago", age=age), Basis.OBSERVED)
 
 
 def _failure_hop(result: Connection, failure: Failure, seen: Sequence[SeenConnection]) -> Hop:

@@ -37,15 +37,11 @@ def shown_trace(connection: ConnectionData, diagnosis: Diagnosis) -> ExplainedTr
     client = connection.plan.client
     return replace(
         flows,
-        cause=_with_settings(flows.cause, connection),
+        cause=join("\n", filter(None, (flows.cause, *(setting.title for setting in connection.settings)))),
         steps_before=before,
         steps_after=[row for row in after if row not in before],
         client=client.display_key if before and client.key != connection.plan.source.key else "",
     )
-
-
-def _with_settings(cause: str, connection: ConnectionData) -> str:
-    return join("\n", filter(None, (cause, *(setting.title for setting in connection.settings))))
 
 
 def _rows(connection: ConnectionData, hops: Iterable[Hop]) -> list[PathStep]:

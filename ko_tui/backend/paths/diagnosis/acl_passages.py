@@ -200,14 +200,8 @@ def _consequence(passage: _Passage) -> str:
 class _SkippedPolicy(Fault, frozen=True):
     traits = Trait.SKIPS_POLICY
     owner: ObjectRef
-
-    @property
-    def kind(self) -> str:
-        return self.owner.kind
-
-    @property
-    def name(self) -> str:
-        return self.owner.path
+    kind: str
+    name: str
 
     def facts(self) -> dict[str, object]:
         return {"skips_policy": True}
@@ -225,24 +219,21 @@ class AllowedByHand(_SkippedPolicy, frozen=True):
     title = N_(
         "{kind} {name} should block this connection, but an ACL that Kube-OVN did not write allows it: {seen}."
     )
+    advice = N_("Find out whether it is intended: ko-tui nbctl list ACL {uuid}")
     acl: Difference
+    seen: str
+    uuid: str
 
     @property
     def key(self) -> str:
         return self.acl.key  # type: ignore[for-output]
-
-    @property
-    def seen(self) -> str:
-        return self.acl.describe()
-
-    @property
-    def advice(self) -> str:
-        return tr("Find out whether it is intended: ko-tui nbctl list ACL {uuid}", uuid=self.acl.subject.name)
 
 
 def _without_difference(owner: ObjectRef, passage: _Passage, problems: Sequence[Problem]) -> Finding | None:
     """Return why a policy whose rows are right does not drop a packet: another ACL wins, or the flows lack its own."""
     for acl in differences_in(problems):
         if acl.owner.kind == "ACL":
-            return Finding.of(AllowedByHand(owner, acl))
-    return None if passage.flows else Finding.of(PolicyNotApplied(owner))
+            return Finding.of(
+                AllowedByHand(owner, owner.kind, owner.path, acl, acl.describe(), acl.subject.name)
+            )
+    return None if passage.flows else Finding.of(PolicyNotApplied(owner, owner.kind, owner.path))

@@ -17,7 +17,7 @@ from ko_tui.backend.paths.diagnosis.cause import find_cause, route_past_nodes
 from ko_tui.backend.paths.diagnosis.doubts import outranks_tie, undefined_path
 from ko_tui.backend.paths.diagnosis.field_to_change import FieldToChange, FromField, field_to_change
 from ko_tui.backend.paths.diagnosis.flow_notes import DroppedCopies, TunnelNotShown
-from ko_tui.backend.paths.diagnosis.gateway_faults import PassesGateway
+from ko_tui.backend.paths.diagnosis.gateway_rules import PassesGateway
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
 from ko_tui.backend.paths.diagnosis.next_steps import CheckReadiness, Listing, next_step, steps_by_flows
 from ko_tui.backend.paths.diagnosis.route_rules import OwnNextHop

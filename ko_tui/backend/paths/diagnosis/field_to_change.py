@@ -23,7 +23,7 @@ from ko_tui.backend.paths.diagnosis.route_rules import (
     lacks_route,
     takes_fallback_route,
 )
-from ko_tui.backend.paths.diagnosis.service_faults import NotBalanced
+from ko_tui.backend.paths.diagnosis.service_rules import NotBalanced
 from ko_tui.backend.paths.diagnosis.traced_packet import (
     WORKLOAD_KINDS,
     TracedPacket,

@@ -341,7 +341,11 @@ class _Visit:
         if checked := self._trace.checked.get(self._model):
             self.errors += checked.errors
         failed = (error for error in self.errors if error.withholds_verdict or error.source == BINDINGS)
-        if finding := next(map(_unread_path, failed), None) or _stale_verdict(self._model):
+        if error := next(failed, None):
+            yield Hop.of(
+                Part.NODE, "", FactUnread(english(SourceUnread.of(error).name), error.node, error.advice)
+            )
+        elif finding := _stale_verdict(self._model):
             yield Hop.unread(Part.NODE, finding.object, finding)
 
 
@@ -383,7 +387,3 @@ class FactUnread(PathUnread, Composed, frozen=True):
     name: str
     node: str
     advice: str
-
-
-def _unread_path(error: UnreadError) -> Finding:
-    return Finding.of(FactUnread(english(SourceUnread.of(error).name), error.node, error.advice))

@@ -21,8 +21,7 @@ from ko_tui.backend.model.unread import read_if_available
 from ko_tui.backend.network.services.endpoints import NoEndpoints, UnknownTargetPort
 from ko_tui.backend.paths.diagnosis.endpoint_rules import OtherVpc, PodEnded, ToItself
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
-from ko_tui.backend.paths.diagnosis.service_faults import PortNotServed
-from ko_tui.backend.paths.diagnosis.service_rules import has_other_endpoints
+from ko_tui.backend.paths.diagnosis.service_rules import PortNotServed, has_other_endpoints
 from ko_tui.backend.paths.diagnosis.subject_rules import packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.paths.faults import flow_reason

@@ -1,5 +1,7 @@
 """Rules about Services and load balancers."""
 
+from typing import Self
+
 from ko_tui.backend.access.cluster.endpoints import Endpoint
 from ko_tui.backend.access.kinds.services import RULE_PREFIXES, Service, SwitchLBRule
 from ko_tui.backend.model.facts.controller import service_ranges
@@ -13,6 +15,7 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import ServedPort, service_ports
 from ko_tui.backend.model.object_subject import ObjectSubject
 from ko_tui.backend.model.rows import northbound_rows
+from ko_tui.backend.model.traits import Trait
 from ko_tui.backend.model.unread import read_if_available, read_or
 from ko_tui.backend.network.services.endpoints import (
     NoEndpointForConnection,
@@ -24,20 +27,6 @@ from ko_tui.backend.network.services.endpoints import (
 )
 from ko_tui.backend.network.services.health_checks import check_monitors
 from ko_tui.backend.paths.diagnosis.route_rules import router_with_own_next_hop
-from ko_tui.backend.paths.diagnosis.service_faults import (
-    BalancedForOutside,
-    ClusterIpAtPod,
-    FirstConnectionLost,
-    KnownConnection,
-    NotBalanced,
-    PortNotServed,
-    RequestedBackend,
-    ServicePing,
-    StaleEndpoint,
-    StatelessAcl,
-    SwitchVip,
-    UnusedClusterIp,
-)
 from ko_tui.backend.paths.diagnosis.subject_rules import deciding_finding, packet_path
 from ko_tui.backend.paths.diagnosis.traced_packet import (
     WORKLOAD_KINDS,
@@ -45,11 +34,20 @@ from ko_tui.backend.paths.diagnosis.traced_packet import (
     skips_conntrack,
     translates_destination,
 )
+from ko_tui.backend.paths.faults import Loss, PossibleLoss
 from ko_tui.ovn.addresses import canonical_text, in_networks, split_list
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, host_of, split_port
 from ko_tui.ovn.reason import Reason
+from ko_tui.texts.i18n import N_, tr
+
+
+class StaleEndpoint(Loss, frozen=True):
+    key = "stale_endpoint"
+    title = N_("{end} no longer has this endpoint, but OVN still sends connections to it.")
+    advice = N_("Check the kube-ovn-controller log.")
+    end: str
 
 
 def stale_endpoint(trace: TracedPacket, model: Model) -> Fault | None:
@@ -74,6 +72,15 @@ def failed_health_check(trace: TracedPacket, model: Model) -> Finding | None:
     return deciding_finding(problems, packet_path(trace, model))
 
 
+class BalancedForOutside(Fault, frozen=True):
+    key = "balanced_outside"
+    title = N_("Load balancer {name} on the VPC's router serves {address} only for clients outside the VPC.")
+    advice = N_("From pods, connect to its endpoints or to a Service.")
+    address: str
+    name: str
+    packet_effect: Effect
+
+
 def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a pod that connects to a load balancer of its own router, and so gets the reply from the endpoint.
 
@@ -95,6 +102,20 @@ def balanced_for_outside_only(trace: TracedPacket, model: Model) -> Fault | None
         if vip in map(split_port, balancer["vips"] or {}):
             return BalancedForOutside(address, balancer["name"], verdict)
     return None
+
+
+class SwitchVip(Loss, frozen=True):
+    key = "switch_vip"
+    title = N_(
+        "Router {router} translates the packet to {address}, the address of SwitchLBRule {name}. A switch does not "
+        "balance packets that come from its router."
+    )
+    advice = N_("Point the NAT rule at a pod instead.")
+    traits = Trait.OUTRANKS_TIE
+    router: str
+    address: str
+    name: str
+    owner: ObjectRef
 
 
 def translated_to_switch_vip(trace: TracedPacket, model: Model) -> Fault | None:
@@ -121,12 +142,34 @@ def _node_may_forward(trace: TracedPacket, model: Model) -> bool:
     return read_or(None, device_to, model, node, trace.packet.ip_dst) != ""
 
 
+class UnusedClusterIp(PossibleLoss, frozen=True):
+    key = "unused_cluster_ip"
+    title = N_("{address} is in the Service range, but no Service with this address was found.")
+    advice = N_("A recreated Service gets a new address. Compare with kubectl get services -A")
+    address: str
+
+
 def unused_cluster_ip(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a packet that reaches a node for an address in the Service range, if no Service is known to have it."""
     address = trace.packet.ip_dst
     if trace.destination.kind != "address" or not trace.goes_to_nodes or trace.last_address() != address:
         return None
     return UnusedClusterIp(address) if in_networks(address, service_ranges(model.cluster)) else None
+
+
+class PortNotServed(Loss, frozen=True):
+    key = "not_served"
+    title = N_("{end} has no port {port}. Its ports: {ports}.")
+    not_in_facts = ("meant",)
+    end: str
+    port: str
+    ports: str
+    meant: ServedPort | None  # the one whose targetPort was dialled
+
+    @property
+    def advice(self) -> str:
+        text = N_("{target} is the targetPort of its pods. Connect to port {port} of the Service.")
+        return tr(text, target=self.meant.target, port=self.meant.number) if self.meant else ""
 
 
 def port_not_served(trace: TracedPacket, model: Model) -> Fault | None:
@@ -179,6 +222,37 @@ def no_endpoint_finding(service: Endpoint, trace: TracedPacket, model: Model) ->
     return path_finding(problem or NoEndpointForConnection(subject), Effect.STOPS, "")
 
 
+class StatelessAcl(Loss, frozen=True):
+    key = "stateless"
+    title = N_(
+        "An allow-stateless ACL of {switch} makes the packet skip the load balancers, which serve {end} ({address})."
+    )
+    end: str
+    address: str
+    switch: str
+
+
+class _Untranslated(Fault, frozen=True):
+    title = N_("No load balancer of subnet {switch} (VPC {vpc}) serves {end} ({address}).")
+    end: str
+    address: str
+    vpc: str
+    switch: str
+    packet_effect: Effect | None
+
+    @classmethod
+    def of(cls, trace: TracedPacket, effect: Effect | None) -> Self:
+        return cls(trace.destination.key, trace.packet.ip_dst, trace.source.vpc, trace.source.switch, effect)
+
+
+class NotBalanced(_Untranslated, frozen=True):
+    key = "not_balanced"
+
+
+class ClusterIpAtPod(_Untranslated, frozen=True):
+    key = "cluster_ip_at_pod"
+
+
 def no_load_balancer(trace: TracedPacket, model: Model) -> Fault | None:
     """Report a connection to a Service that no load balancer translates, and that no node can translate either."""
     if not trace.stays_untranslated:
@@ -216,6 +290,16 @@ def left_to_kube_proxy(trace: TracedPacket, model: Model) -> Fault | None:
     return NotBalanced.of(trace, _left_if_handed_over(trace)) if trace.stays_untranslated else None
 
 
+class ServicePing(Fault, frozen=True):
+    key = "service_ping"
+    title = N_(
+        "Services do not reply to ping: no load balancer handles ICMP packets to {end}. Trace one of its ports: {port}."
+    )
+    end: str
+    port: str
+    packet_effect: Effect | None
+
+
 def ping(trace: TracedPacket, model: Model) -> Fault | None:
     """Report that a Service does not reply to ping."""
     if (
@@ -228,6 +312,15 @@ def ping(trace: TracedPacket, model: Model) -> Fault | None:
     return ServicePing(trace.destination.key, _ports(trace) or "tcp 80", verdict)
 
 
+class KnownConnection(Fault, frozen=True):
+    key = "known_connection"
+    title = N_(
+        "The trace cannot see how an existing connection to {end} was translated on the node, so the packet stays "
+        "untranslated here. Trace a new connection (without --ct)."
+    )
+    end: str
+
+
 def known_connection(trace: TracedPacket, model: Model) -> Fault | None:
     """Note that a trace cannot show how an existing connection to a Service is translated."""
     if not trace.is_service_request or trace.source.kind == "node" or trace.is_new_connection:
@@ -235,9 +328,25 @@ def known_connection(trace: TracedPacket, model: Model) -> Fault | None:
     return None if trace.packet.protocol is Protocol.ICMP else KnownConnection(trace.destination.key)
 
 
+class RequestedBackend(Fault, frozen=True):
+    key = "backend"
+    title = N_("Traced to endpoint {backend}, as requested.")
+    backend: str
+
+
 def requested_backend(trace: TracedPacket, model: Model) -> Fault | None:
     """Note that the packet went to the requested endpoint without passing the load balancer."""
     return RequestedBackend(trace.backend) if trace.backend and trace.misses_load_balancer else None
+
+
+class FirstConnectionLost(Fault, frozen=True):
+    key = "first_connection"
+    title = N_(
+        "Session affinity: with a userspace datapath, the first connection of each client times out. The next one "
+        "works."
+    )
+    advice = N_("Connect again, or set sessionAffinity: None on the Service.")
+    packet_effect = Effect.STOPS_SOME
 
 
 def session_affinity(trace: TracedPacket, model: Model) -> Fault | Finding | None:

@@ -5,8 +5,7 @@ from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.network.services.endpoints import ready_endpoints
 from ko_tui.backend.paths.diagnosis.model import Diagnosis
-from ko_tui.backend.paths.diagnosis.service_faults import NotBalanced
-from ko_tui.backend.paths.diagnosis.service_rules import no_endpoint_finding, served_port
+from ko_tui.backend.paths.diagnosis.service_rules import NotBalanced, no_endpoint_finding, served_port
 from ko_tui.backend.paths.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.paths.faults import SEE_STATUS, Cause, flow_reason
 from ko_tui.ovn.effects import STOPPING

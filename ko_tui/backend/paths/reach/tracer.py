@@ -34,7 +34,7 @@ from ko_tui.backend.paths.connection.summary import (
 )
 from ko_tui.backend.paths.diagnosis.endpoint_rules import OtherVpc
 from ko_tui.backend.paths.diagnosis.kernel_rules import NicSends
-from ko_tui.backend.paths.diagnosis.service_faults import NotBalanced
+from ko_tui.backend.paths.diagnosis.service_rules import NotBalanced
 from ko_tui.backend.paths.reach.intent import separate_vpcs
 from ko_tui.backend.paths.reach.results import Example
 from ko_tui.backend.paths.reach.roster import Roster

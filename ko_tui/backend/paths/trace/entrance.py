@@ -44,8 +44,8 @@ from ko_tui.backend.network.gateways.pods import (
 from ko_tui.backend.network.services.backends import Backend, backends_in, proxy_backends
 from ko_tui.backend.network.services.endpoints import service_slices
 from ko_tui.backend.network.services.load_balancer_pods import is_served_by_pod, load_balancer_pod
-from ko_tui.backend.paths.diagnosis.gateway_faults import LacksEip
 from ko_tui.backend.paths.diagnosis.gateway_rules import (
+    LacksEip,
     missing_rule_advice,
     unattached_network,
 )

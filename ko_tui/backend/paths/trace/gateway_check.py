@@ -44,11 +44,13 @@ class GatewaySilent(Fault, frozen=True):
     key = SetupFailed.key  # type: ignore[for-output]
     title = N_("kube-ovn-cni gets no reply from gateway {gateway}")
     impact = N_("Its containers do not start.")
+    severity = Severity.CRITICAL
+    not_in_facts = ("is_certain",)
     gateway: str
     nic: str
     evidence: str
     advice: str
-    severity: Severity
+    is_certain: bool  # the check must fail
     owner: ObjectRef | None = None
 
 
@@ -68,8 +70,7 @@ def failed_gateway_check(model: Model, pod: Pod, error: str) -> Finding | None:
         for gateway in _checked_gateways(model, nic)
         if gateway in silent or not silent
     )
-    failed = (step for step in steps if silent or step.severity is Severity.CRITICAL)
-    return next((Finding.of(replace(step, severity=Severity.CRITICAL)) for step in failed), None)
+    return next((Finding.of(step) for step in steps if silent or step.is_certain), None)
 
 
 def _checked_gateways(model: Model, nic: Endpoint) -> list[str]:
@@ -83,7 +84,7 @@ def _checked_gateways(model: Model, nic: Endpoint) -> list[str]:
 
 
 class _GatewayCheck:
-    """The check of one gateway. A step is critical if the check must fail, and otherwise a note."""
+    """The check of one gateway."""
 
     def __init__(self, model: Model, nic: Endpoint, gateway: str) -> None:
         self._model = model
@@ -105,18 +106,14 @@ class _GatewayCheck:
         if note := self._port_problem():
             return note
         if is_dropped:
-            loss = self._dropped(ping)
+            loss = self._dropped(ping).evidence
+            why = tr("OVN responds to ARP, which this check uses, but a ping is lost. {why}", why=loss)
+        else:
             why = tr(
-                "OVN responds to ARP, which this check uses, but a ping is lost. {why}", why=loss.evidence
-            )
-            return self._note(why, tr("Check the node: ko-tui why node/{node}", node=self._nic.node))
-        return self._note(
-            tr(
                 "The logical flows do not drop it now. The OpenFlow of {node} was not checked.",
                 node=self._nic.node,
-            ),
-            tr("Check the node: ko-tui why node/{node}", node=self._nic.node),
-        )
+            )
+        return self._note(why, tr("Check the node: ko-tui why node/{node}", node=self._nic.node))
 
     def _port_problem(self) -> GatewaySilent | None:
         """Return a problem of the port that can take the reply elsewhere."""
@@ -191,7 +188,7 @@ class _GatewayCheck:
         return self._note(why, advice)
 
     def _failure(self, why: str, advice: str, owner: ObjectRef | None = None) -> GatewaySilent:
-        return GatewaySilent(self._gateway, self._nic.key, why, advice, Severity.CRITICAL, owner)
+        return GatewaySilent(self._gateway, self._nic.key, why, advice, is_certain=True, owner=owner)
 
     def _note(self, why: str, advice: str) -> GatewaySilent:
-        return GatewaySilent(self._gateway, self._nic.key, why, advice, Severity.INFO)
+        return GatewaySilent(self._gateway, self._nic.key, why, advice, is_certain=False)

@@ -73,9 +73,13 @@ def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) ->
     waiting = result.traced
     if not _waits(result):
         return result
-    resumed = _trace_with_reply(cluster, result, cancel)
-    outcome = main_outcome(resumed.trace) if resumed is not None else None
-    if resumed is None or outcome is None or outcome.reason not in (Reason.ACL, Reason.REJECT):
+    plan = replace(result.plan, next_hop_replies=True)
+    leg = read_or(None, run_local, cluster, plan, cancel=cancel, real=lambda: result.flows.trace.text)
+    if leg is None:
+        return result
+    resumed = worded(place_on_nodes(leg.traced, leg.model), leg.diagnosis, leg.end)
+    outcome = main_outcome(resumed.trace)
+    if outcome is None or outcome.reason not in (Reason.ACL, Reason.REJECT):
         return result
     rest = _stages_after_wait(waiting, resumed)
     if not rest:
@@ -93,16 +97,6 @@ def resumed_after_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) ->
         result,
         flows=replace(result.flows, resumed=replace(resumed, stages=rest)),
         hops=with_texts(result.hops, wait, finding=assuming),
-    )
-
-
-def _trace_with_reply(cluster: Cluster, result: Leg, cancel: Cancel | None) -> ExplainedTrace | None:
-    plan = replace(result.plan, next_hop_replies=True)
-    resumed = read_or(None, run_local, cluster, plan, cancel=cancel, real=lambda: result.flows.trace.text)
-    return (
-        worded(place_on_nodes(resumed.traced, resumed.model), resumed.diagnosis, resumed.end)
-        if resumed
-        else None
     )
 
 

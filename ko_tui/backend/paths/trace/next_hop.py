@@ -34,6 +34,7 @@ from ko_tui.backend.model.names.lookup import owner_of_address
 from ko_tui.backend.model.shared_facts import question_fact
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.paths.diagnosis.node_rules import check_physical_network
+from ko_tui.backend.paths.diagnosis.route_rules import Unclaimed
 from ko_tui.backend.paths.diagnosis.second_address import (
     SECOND_ADDRESS,
     describe_port_security,
@@ -269,15 +270,8 @@ def _virtual_mac(cluster: Cluster, bindings: PortBindings, virtual: PortBinding,
     parent = bindings.ports.get(virtual.parent) or virtual_holder(current_model(cluster), virtual, address)
     if parent is None:
         raise NoDestinationMacError(
-            tr(
-                "No port has claimed the virtual address {address} ({name}).",
-                address=address,
-                name=virtual.name,
-            ),
-            tr(
-                "Check keepalived in these pods, which may claim it: {parents}.",
-                parents=", ".join(virtual.parents) or "none",
-            ),
+            tr(Unclaimed.title, address=address, name=virtual.name),
+            tr(Unclaimed.advice, parents=", ".join(virtual.parents) or "none"),
         )
     return _chosen(
         parent.mac,
