@@ -14,9 +14,9 @@ import grimp
 from lint import PACKAGE
 
 ABOVE_MODEL = ("backend/network", "backend/paths", "backend/commands", "render", "screens", "cli")
-# The keys of events are those of the keyboard, and those of fields are Kubernetes' own.
+# The keys of events are those of the keyboard, those of fields are Kubernetes' own, and a saved kind has a sentence.
 _KEY_AND_LITERAL = re.compile(
-    r"(?!event\.|field\.)[\w.\[\]]*\.(key|reason|reason_key) (==|!=|in|not in) [({\[]?'"
+    r"(?!event\.|field\.|kind\.)[\w.\[\]]*\.(key|reason|reason_key) (==|!=|in|not in) [({\[]?'"
 )
 REAL_TIME = (
     "access/kube/",  # the limits of sockets and processes

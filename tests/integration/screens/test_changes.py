@@ -86,9 +86,7 @@ async def test_status_reads_the_last_change_again(running: Running, monkeypatch:
     async with running((80, 30), open_session=open_with_history) as driven:
         await driven.press("1")
         await driven.sees("Changes", "Vpc ovn-cluster: route")
-        monkeypatch.setattr(
-            "ko_tui.backend.commands.status.overview.read_changes", lambda *_: RecentChanges()
-        )
+        monkeypatch.setattr("ko_tui.screens.status.screen.read_changes", lambda *_: RecentChanges())
         monkeypatch.setattr("ko_tui.screens.status.screen.CHANGE_SECONDS", 0.0)
         driven.app.screen.load()  # as its timer does
         await driven.sees("none in the log")

@@ -237,7 +237,7 @@ async def test_the_control_plane_comes_first_and_a_hidden_check_loses_its_priori
 
     preview = StatusPreview(health(findings=1), 3, 2)
     preview.health.findings[0] = replace(preview.health.findings[0], next_step="long advice " * 38)
-    monkeypatch.setattr("ko_tui.backend.commands.status.preview.preview_status", lambda _: preview)
+    monkeypatch.setattr("ko_tui.screens.status.screen.preview_status", lambda _: preview)
     monkeypatch.setattr("ko_tui.backend.commands.status.overview.collect_health", check_slowly)
     async with running((80, 24), open_session=Looked().open) as driven:
         driven.app.screen.navigator.begin_visit("status", "")
@@ -391,7 +391,7 @@ async def test_the_changes_are_read_again_when_a_difference_appears(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     reads: list[object] = []
-    monkeypatch.setattr("ko_tui.backend.commands.status.overview.read_changes", lambda *_: reads.append(None))
+    monkeypatch.setattr("ko_tui.screens.status.screen.read_changes", lambda *_: reads.append(None))
     async with running((100, 30), open_session=Looked().open) as driven:
         screen = await at_status(driven)
         await driven.until(lambda: reads and "changes" not in screen.tasks)

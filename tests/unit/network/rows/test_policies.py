@@ -299,7 +299,13 @@ def test_traces_name_a_stale_peer_and_a_missing_one(cluster: ChangedCluster) -> 
 def test_a_trace_that_follows_the_policies_compares_no_rows(
     cluster: ChangedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.network.row_checks.check_rows_of", pytest.fail)
+    for module in (
+        "trace.next_hop",
+        "diagnosis.routing_subjects",
+        "diagnosis.unused_rows",
+        "diagnosis.acl_passages",
+    ):
+        monkeypatch.setattr(f"ko_tui.backend.paths.{module}.check_rows_of", pytest.fail)
     for line in (
         "pay-ments/api svc/shop/web tcp 80",
         "9lives/cat svc/kube-system/kube-dns udp 53",
