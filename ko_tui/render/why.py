@@ -9,6 +9,7 @@ from ko_tui.backend.commands.pod_states.steps import Started
 from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.commands.status.unreached import lost_target
 from ko_tui.backend.commands.whois.query import WhoisResult
+from ko_tui.backend.commands.why.answer import DifferingField, FailedRead, ObjectReport, ServiceReport
 from ko_tui.backend.commands.why.checked_steps import AddressInside
 from ko_tui.backend.commands.why.connection_faults import PathNotChecked
 from ko_tui.backend.commands.why.destinations import Unaccepted
@@ -18,7 +19,6 @@ from ko_tui.backend.commands.why.open_steps import OpenStep
 from ko_tui.backend.commands.why.purposes import ObjectPurpose
 from ko_tui.backend.commands.why.query import Why, WhyResult
 from ko_tui.backend.commands.why.sources import SourcesResult
-from ko_tui.backend.commands.why.views import DifferingField, FailedRead, ObjectReport, ServiceReport
 from ko_tui.backend.commands.why.workloads import WorkloadPods
 from ko_tui.backend.model.advice import own_command
 from ko_tui.backend.model.fault import Passed

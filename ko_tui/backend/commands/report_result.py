@@ -2,9 +2,9 @@
 
 from collections.abc import Sequence
 
-from ko_tui.backend.commands.query import Result
+from ko_tui.backend.commands.query import Result, all_ok
 from ko_tui.backend.model.finding import Finding, Report
-from ko_tui.backend.model.severity import PASSED, Severity
+from ko_tui.backend.model.severity import Severity
 
 
 class ReportResult(Result, frozen=True):
@@ -21,21 +21,20 @@ class ReportResult(Result, frozen=True):
     not_in_json = ("has_steps", "source")
 
 
+_OK_OF = {Severity.CRITICAL: False, Severity.WARNING: False, Severity.UNKNOWN: None}
+
+
+def findings_ok(findings: Sequence[Finding]) -> bool | None:
+    """Return False if one is a fault, else None if something could not be read. A note does not count."""
+    return all_ok(_OK_OF.get(finding.severity, True) for finding in findings)
+
+
+def checks_ok(checks: Sequence[Finding]) -> bool | None:
+    """Return :func:`findings_ok`, or None if no check ran."""
+    return findings_ok(checks) if any(check.severity is not Severity.SKIPPED for check in checks) else None
+
+
 def report_result(report: Report) -> ReportResult:
-    """Return the result of a report. It is unknown if something could not be read, or if no check ran."""
-    ok: bool | None = True
-    if report.worst in (Severity.CRITICAL, Severity.WARNING):
-        ok = False
-    elif report.worst is Severity.UNKNOWN or all(
-        check.severity is Severity.SKIPPED for check in report.checks
-    ):
-        ok = None
-    return ReportResult(
-        report.title,
-        report.worst,
-        report.summary,
-        report.partial,
-        tuple(report.checks),
-        ok=ok,
-        findings=[check for check in report.checks if check.severity not in PASSED],
-    )
+    checks = tuple(report.checks)
+    facts = report.title, report.worst, report.summary, report.partial
+    return ReportResult(*facts, checks, ok=checks_ok(checks), findings=report.findings)

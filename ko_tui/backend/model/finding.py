@@ -8,7 +8,7 @@ from msgspec import Struct, field
 from msgspec.structs import asdict, replace
 
 from ko_tui.backend.model.fault import Category, Fault
-from ko_tui.backend.model.severity import NOTES, RANK, Severity
+from ko_tui.backend.model.severity import NOTES, PASSED, RANK, Severity
 from ko_tui.backend.model.traits import Trait
 from ko_tui.ovn.effects import Effect
 from ko_tui.ovn.object_ref import ObjectRef
@@ -202,6 +202,11 @@ class Report(Struct):
 
     title: str
     checks: list[Finding] = field(default_factory=list)
+
+    @property
+    def findings(self) -> list[Finding]:
+        """The checks that did not pass."""
+        return [check for check in self.checks if check.severity not in PASSED]
 
     @property
     def partial(self) -> list[str]:

@@ -43,7 +43,9 @@ class ObjectView(Struct, frozen=True):
     other_problems: Sequence[Finding] = ()  # of what it depends on; they are not known to affect it
 
 
-def read_view(model: Model, item: TypedObject, problems: RelatedProblems) -> ObjectView:
+def read_view(
+    model: Model, item: TypedObject, problems: RelatedProblems, other_problems: Sequence[Finding] = ()
+) -> ObjectView:
     """Return the view of an object. An earlier state has no messages. Raises only when cancelled."""
     related = read_or([], _related, model, item)
     settings = object_settings(model, item)
@@ -65,7 +67,9 @@ def read_view(model: Model, item: TypedObject, problems: RelatedProblems) -> Obj
         errors.append(UnreadError.of(error, N_("related objects")))
     sources += (ReadSource(tr(error.source), error=error.reason) for error in errors)
     read_at = utc_time(cluster_now(model.cluster))
-    return ObjectView(ObjectSubject.of(item).owner, settings, messages, sources, read_at, others)
+    return ObjectView(
+        ObjectSubject.of(item).owner, settings, messages, sources, read_at, others, other_problems
+    )
 
 
 def _workload_settings(model: Model, pod: Pod) -> list[Setting]:

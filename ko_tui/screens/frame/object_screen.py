@@ -4,8 +4,8 @@ from typing import ClassVar, Self, cast
 
 from msgspec.structs import replace
 
+from ko_tui.backend.commands.why.answer import ObjectReport, ServiceReport
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.commands.why.views import ObjectReport, ServiceReport
 from ko_tui.backend.network.policies.decoding import POLICY_KINDS
 from ko_tui.render.blocks import block_lines
 from ko_tui.render.folding import FRAME

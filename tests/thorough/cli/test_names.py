@@ -13,8 +13,8 @@ from ko_tui.backend.commands.changes.query import Changes
 from ko_tui.backend.commands.pods.query import Pods
 from ko_tui.backend.commands.query import Frontend
 from ko_tui.backend.commands.whois.query import Whois
+from ko_tui.backend.commands.why.answer import ObjectReport
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.commands.why.views import ObjectReport
 from ko_tui.backend.commands.workloads import choose_pod
 from ko_tui.backend.model.names.lookup import find_destination, find_endpoint, find_source
 from ko_tui.backend.model.names.syntax import is_abbreviation

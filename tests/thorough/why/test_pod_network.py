@@ -7,9 +7,10 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.access.kinds.pods import Pod
-from ko_tui.backend.access.source import ApiUnavailableError, Listing, Resource
+from ko_tui.backend.access.source import ApiUnavailableError, Cancel, Listing, Resource
 from ko_tui.backend.commands.pod_states.pod_network import pod_network
-from ko_tui.backend.commands.why.pod import explain_network
+from ko_tui.backend.commands.query import Frontend
+from ko_tui.backend.commands.why.pod import pod_steps
 from ko_tui.backend.commands.why.query import Why
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import find_endpoint
@@ -59,7 +60,9 @@ def test_the_databases_tell_the_missing_step(row: Change, title: str) -> None:
 
 def test_every_nic_of_a_pod_is_checked() -> None:
     session = changed_model(("sb", "Port_Binding", "multi.default.net1.default.ovn", NO_NODE))
-    report = explain_network(session, find_endpoint(session, "default/multi", "default"))
+    report = pod_steps(
+        session, find_endpoint(session, "default/multi", "default"), Cancel(), Frontend(), probe=False
+    )
     assert report.title.startswith("default/multi@net1.default.ovn has no network")
 
 

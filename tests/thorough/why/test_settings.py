@@ -13,8 +13,8 @@ from ko_tui.backend.access.session import open_session
 from ko_tui.backend.commands.query import to_json
 from ko_tui.backend.commands.trace.query import TraceQuery
 from ko_tui.backend.commands.trace.unmet_settings import UnmetSetting
+from ko_tui.backend.commands.why.answer import DifferingField, ObjectReport
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.commands.why.views import DifferingField, ObjectReport
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.names.kinds import LAST_APPLIED

@@ -8,8 +8,8 @@ from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.access.kinds.subnets import Subnet
 from ko_tui.backend.access.objects import KubeObject, Metadata
 from ko_tui.backend.access.source import MAX_LOG_BYTES
+from ko_tui.backend.commands.why.answer import FailedRead, ObjectReport
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.commands.why.views import FailedRead, ObjectReport
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.daemon_logs import LogLine, read_log
 from ko_tui.backend.model.model import Model

@@ -11,8 +11,8 @@ from ko_tui.backend.commands.status.query import Status
 from ko_tui.backend.commands.whois.query import Whois
 from ko_tui.backend.commands.why.connection_faults import NoWayOut
 from ko_tui.backend.commands.why.query import Why
-from ko_tui.backend.commands.why.vm import with_guest
-from ko_tui.backend.model.finding import Finding, Report
+from ko_tui.backend.commands.why.vm import vm_steps
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.names.lookup import find_source, find_subject
 from ko_tui.backend.model.outcome import Outcome
 from ko_tui.backend.model.severity import PASSED, Severity
@@ -107,7 +107,7 @@ def test_unread_network_data_raises_no_alarm(cluster: ChangedCluster, data: dict
 )
 def test_guest_does_not_pass(cluster: ChangedCluster, fields: dict[str, Any], key: str) -> None:
     make_vm(cluster, **fields)
-    report = with_guest(cluster.session, nic_of(cluster).endpoint, Report("", []))
+    report = vm_steps(cluster.session, nic_of(cluster).endpoint, [])
     assert [check.key for check in report.checks if check.severity in ("warning", "unknown")] == [key]
 
 
@@ -153,7 +153,7 @@ def test_multus_default_network_has_the_default_route(cluster: ChangedCluster) -
 
 
 def findings(cluster: ChangedCluster, pod: str = PLAIN) -> dict[str, Finding]:
-    report = with_guest(cluster.session, nic_of(cluster, pod).endpoint, Report("", []))
+    report = vm_steps(cluster.session, nic_of(cluster, pod).endpoint, [])
     return {check.key: check for check in report.checks if check.severity not in PASSED}
 
 
@@ -255,14 +255,14 @@ def test_row_shows_that_the_guest_is_not_read(cluster: ChangedCluster) -> None:
 @pytest.mark.parametrize("source", [{}, AGENT])
 def test_only_the_agent_confirms_an_offer(cluster: ChangedCluster, source: dict[str, Any]) -> None:
     make_vm(cluster, status=source | {"ipAddress": "10.16.0.13"})
-    title = with_guest(cluster.session, nic_of(cluster).endpoint, Report("It is OK.", [])).title
+    title = vm_steps(cluster.session, nic_of(cluster).endpoint, []).title
     assert title.endswith("is set up for IPv4." if source else "The guest was not read.")
 
 
 def test_certain_loss_decides_the_headline(cluster: ChangedCluster) -> None:
     make_vm(cluster, PLAIN, TAP)
     loss = Finding.of(NoWayOut(ConnectionSummary(Outcome.FAILS), "203.0.113.1", Severity.WARNING))
-    assert with_guest(cluster.session, nic_of(cluster).endpoint, Report("Lost.", [loss])).title == "Lost."
+    assert vm_steps(cluster.session, nic_of(cluster).endpoint, [loss]).title == ""  # that of the pod stands
 
 
 def doubts_and_faults(checks: Iterable[Finding]) -> list[str]:

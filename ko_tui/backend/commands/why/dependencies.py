@@ -8,10 +8,10 @@ from msgspec.structs import replace
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.pods import Pod
 from ko_tui.backend.commands.pod_states.steps import ComponentDown
-from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.commands.why.connection_faults import losses_in
 from ko_tui.backend.model.dependencies import created_by
-from ko_tui.backend.model.finding import CausedBy, Finding, Report, is_consequence
+from ko_tui.backend.model.finding import CausedBy, Finding, is_consequence
+from ko_tui.backend.model.findings import add_unread
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.problem import Capability, Cost, ObjectKey, Problem
 from ko_tui.backend.model.severity import Severity
@@ -32,11 +32,16 @@ class Additions(NamedTuple):
 
 
 def additions(
-    model: Model, item: TypedObject, related: RelatedProblems, stated: Sequence[Finding]
+    model: Model,
+    item: TypedObject,
+    related: RelatedProblems,
+    stated: Sequence[Finding],
+    ok: bool | None = None,
 ) -> Additions:
     """Return the first causes among the ``related`` problems that no ``stated`` finding has.
 
-    If a running pod has lost a connection, only the cause of that precedes it.
+    If a running pod has lost a connection, only the cause of that precedes it. Failed reads are added if the
+    answer is ``ok`` so far; otherwise its own steps have the error.
     """
     roots = _unstated_roots(related, stated)
     own = [problem for problem in related.problems if (item.kind, item.key) in problem.objects(model)]
@@ -46,11 +51,12 @@ def additions(
     lost = [finding for finding in stated if finding.severity is Severity.CRITICAL][:1]
     if lost and isinstance(item, Pod) and item.ip:
         causes = [root for root in causes if root in _causes_of(related, lost)]
-    return Additions(
-        first_findings(model, causes),
-        first_findings(model, (root for root in roots if root in own and root not in causes)),
-        first_findings(model, (root for root in roots if root not in (*own, *causes))),
-    )
+    findings = first_findings(model, (root for root in roots if root in own and root not in causes))
+    for error in related.own_errors:
+        if ok and error.is_error:
+            add_unread(findings, error)
+    others = (root for root in roots if root not in own)
+    return Additions(first_findings(model, causes), findings, first_findings(model, others))
 
 
 def _unstated_roots(related: RelatedProblems, stated: Sequence[Finding]) -> list[Problem]:
@@ -66,10 +72,7 @@ def _unstated_roots(related: RelatedProblems, stated: Sequence[Finding]) -> list
 
 
 def _stated_problems(related: RelatedProblems, stated: Sequence[Finding]) -> list[Problem]:
-    categories = [
-        *(each.fault.category for each in stated),
-        *(each.loss.category for each in losses_in(stated)),
-    ]
+    categories = [each.fault.category for each in stated] + [each.loss.category for each in losses_in(stated)]
     return [problem for problem in related.problems if problem.category in categories]
 
 
@@ -87,17 +90,6 @@ def _affects(root: Problem, item: TypedObject, known_causes: Iterable[Problem | 
     if isinstance(item, Pod):
         needed |= _FOR_SETUP if needs_network(item) and not item.ip else Capability.NODE
     return root.severity is not Severity.INFO and (root in known_causes or bool(root.stops & needed))
-
-
-def with_additions(result: ReportResult, item: TypedObject, added: Additions) -> ReportResult:
-    """Return a result that begins with the causes, and has the first of them in its title."""
-    title = result.title
-    if added.causes:
-        title = tr("{name} is affected: {text}", name=item.key, text=added.causes[0].title)
-    elif result.ok is not False and added.own[0].severity is not Severity.INFO:
-        title = added.own[0].title
-    report = Report(title, [*added.causes, *result.checks, *added.own])
-    return replace(report_result(report), has_steps=True, source=result.source)
 
 
 def vpc_warnings(model: Model, item: TypedObject, related: RelatedProblems) -> list[Problem]:

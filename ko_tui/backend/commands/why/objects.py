@@ -9,15 +9,15 @@ from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.base import TypedObject
 from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.access.source import Cancel
-from ko_tui.backend.commands.report_result import report_result
+from ko_tui.backend.commands.report_result import ReportResult
 from ko_tui.backend.commands.status.unreached import Unreachable
+from ko_tui.backend.commands.why.answer import Parts, build_answer
 from ko_tui.backend.commands.why.dependencies import as_own_error, own_first, problems_of_object, vpc_warnings
 from ko_tui.backend.commands.why.endpoints import ServiceEndpoints
 from ko_tui.backend.commands.why.object_connections import SOURCE_FIELDS, connection_checks
 from ko_tui.backend.commands.why.object_states import JustChanged, deletion, description, not_created
 from ko_tui.backend.commands.why.purposes import PURPOSES, purpose_finding
 from ko_tui.backend.commands.why.services import created_endpoints
-from ko_tui.backend.commands.why.views import ObjectReport, ServiceReport, with_view
 from ko_tui.backend.commands.why.workloads import workload_findings
 from ko_tui.backend.model.crashes import findings_of
 from ko_tui.backend.model.current import current_model
@@ -27,9 +27,10 @@ from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.severity import RANK, Severity
 from ko_tui.backend.model.unread import read_or
 from ko_tui.backend.network.dependency_checks import RelatedProblems, first_findings
+from ko_tui.backend.network.object_view import read_view
 
 
-def explain_object(cluster: Cluster, item: TypedObject, cancel: Cancel) -> ObjectReport | ServiceReport:
+def explain_object(cluster: Cluster, item: TypedObject, cancel: Cancel) -> ReportResult:
     """Return the problems of an object and of its dependencies, with its view and its purpose."""
     model = current_model(cluster)
     related = problems_of_object(model, item)
@@ -37,9 +38,11 @@ def explain_object(cluster: Cluster, item: TypedObject, cancel: Cancel) -> Objec
     others = vpc_warnings(model, item, related)
     faults = replace(related, problems=[problem for problem in related.problems if problem not in others])
     report = _check_object(model, item, faults, created, cancel)
-    steps = replace(report_result(report), has_steps=True)
-    result = with_view(model, item, steps, related, first_findings(model, others))
-    return _with_purpose(model, item, result) if isinstance(result, ObjectReport) else result
+    view = read_view(model, item, related, first_findings(model, others))
+    parts = Parts(report, item, view)
+    found = (check.title for check in report.checks if isinstance(check.fault, ServiceEndpoints))
+    purpose = purpose_finding(model, item, view, *found) if parts.ok and item.kind in PURPOSES else None
+    return build_answer(parts, purpose=purpose)
 
 
 def _check_object(
@@ -68,18 +71,3 @@ def _check_object(
     faults = (check for check in checks if RANK[check.severity] < RANK[Severity.INFO])
     worst = next(chain(faults, (check for check in checks if isinstance(check.fault, Unreachable))), None)
     return Report(worst.title if worst else "", [*checks, *description(item)])
-
-
-def _with_purpose(model: Model, item: TypedObject, result: ObjectReport) -> ObjectReport:
-    """Return a result without a fault with what the object is for, and what was found about that."""
-    if not result.ok or item.kind not in PURPOSES:
-        return replace(result, title=result.title or result.checks[0].title)
-    endpoints = [check for check in result.checks if isinstance(check.fault, ServiceEndpoints)]
-    finding = purpose_finding(model, item, result.view, *(check.title for check in endpoints))
-    return replace(
-        result,
-        title=result.title or finding.title,
-        ok=None if finding.severity is Severity.UNKNOWN else True,
-        worst=min(result.worst, finding.severity, key=RANK.__getitem__),
-        checks=[finding, *(check for check in result.checks if check not in endpoints or check.evidence)],
-    )

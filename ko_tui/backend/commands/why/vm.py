@@ -21,24 +21,15 @@ from ko_tui.backend.model.finding import Finding, Report
 from ko_tui.backend.model.findings import add_unread, is_up_to_guest, noting_unread, pod_finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.severity import PASSED, RANK, Severity
-from ko_tui.backend.network.ports.guest_problems import (
-    GuestProblem,
-    NotRunning,
-)
-from ko_tui.backend.network.ports.launchers import (
-    GuestNotChecked,
-    Launcher,
-    VmProblem,
-)
+from ko_tui.backend.network.ports.guest_problems import GuestProblem, NotRunning
+from ko_tui.backend.network.ports.launchers import GuestNotChecked, Launcher, VmProblem
 from ko_tui.backend.network.ports.migration import PodsDiffer, StillPinned, Unpinned
 from ko_tui.backend.network.ports.subject import Nic, needs_port
 from ko_tui.texts.i18n import join, tr
 
 
-def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
-    """Return the report on a running virt-launcher pod with what its guest gets; any other as it is."""
-    if not nic.vm or nic.phase != "Running":
-        return report
+def vm_steps(cluster: Cluster, nic: Endpoint, steps: Sequence[Finding]) -> Report:
+    """Return the ``steps`` of a running virt-launcher pod and those of its guest. See :func:`_headline`."""
     model = current_model(cluster)
     parts = (_lifecycle_findings, guest_findings, _problem_findings)
     own = [finding for part in parts for finding in findings_of(part, model, nic)]
@@ -46,9 +37,7 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
     if any(RANK[check.severity] < RANK[Severity.INFO] for check in certain):
         own = certain
     titles = {check.title for check in own if check.severity not in PASSED}
-    of_pod = [
-        check for check in report.checks if check.title not in titles and not _is_other_pod_ip(nic, check)
-    ]
+    of_pod = [step for step in steps if step.title not in titles and not _is_other_pod_ip(nic, step)]
     checks = [_for_guest(check, own) for check in (*of_pod, *own)]
     checks.sort(
         key=lambda check: (
@@ -59,8 +48,7 @@ def with_guest(cluster: Cluster, nic: Endpoint, report: Report) -> Report:
             isinstance(check.fault, PodLoss | Restricted | PolicyUnchecked | NoWayOut),
         )
     )
-    title = report.title.replace(nic.key, _name(nic)) if nic.is_primary else report.title
-    return Report(_headline(nic, checks, own) or title, checks)
+    return Report(_headline(nic, checks, own), checks)
 
 
 def _headline(nic: Endpoint, checks: Sequence[Finding], own: Sequence[Finding]) -> str:
@@ -76,14 +64,14 @@ def _headline(nic: Endpoint, checks: Sequence[Finding], own: Sequence[Finding]) 
     if worst.severity in PASSED or all(worst.fault.category != each.fault.category for each in own):
         return ""
     if isinstance(worst.fault, Ipv4Only):
-        return tr("{name} is set up for IPv4.", name=_name(nic))
+        return tr("{name} is set up for IPv4.", name=vm_name(nic))
     sentence = tr("{text}.", text=worst.title)
     if _is_doubtful(worst):
         return join(
-            " ", (tr("{name} may have static settings, which were not checked.", name=_name(nic)), sentence)
+            " ", (tr("{name} may have static settings, which were not checked.", name=vm_name(nic)), sentence)
         )
     if worst.severity is Severity.INFO or isinstance(worst.fault, NotConfirmed):
-        return join(" ", (tr("{name} is set up.", name=_name(nic)), sentence))
+        return join(" ", (tr("{name} is set up.", name=vm_name(nic)), sentence))
     return sentence
 
 
@@ -93,11 +81,8 @@ def _problem_findings(model: Model, nic: Endpoint) -> list[Finding]:
     launcher = Launcher.named(Pod, nic.pod_key)
     result = check_subjects(model, [*ports, launcher])
     findings = []
-    for problem in (
-        problem
-        for problem in result.problems
-        if isinstance(problem, (GuestProblem, VmProblem, PodsDiffer, StillPinned, Unpinned))
-    ):
+    kinds = GuestProblem, VmProblem, PodsDiffer, StillPinned, Unpinned
+    for problem in (each for each in result.problems if isinstance(each, kinds)):
         finding = pod_finding(problem, model.namespace)
         if isinstance(problem, GuestNotChecked):  # these two are only notes for the cluster
             finding = replace(finding, severity=Severity.UNKNOWN)
@@ -116,7 +101,7 @@ def _lifecycle_findings(model: Model, nic: Endpoint) -> list[Finding]:
     return findings
 
 
-def _name(nic: Endpoint) -> str:
+def vm_name(nic: Endpoint) -> str:
     return f"vm/{nic.namespace}/{nic.vm}"
 
 

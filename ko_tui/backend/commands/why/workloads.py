@@ -1,17 +1,14 @@
-"""Choose a pod of a Deployment, StatefulSet or DaemonSet, and add the state of that workload to its result."""
-
-from msgspec.structs import replace
+"""Choose a pod of a Deployment, StatefulSet or DaemonSet, and find the state of that workload."""
 
 from ko_tui.backend.access.cluster.connection import Cluster
 from ko_tui.backend.access.kinds.workloads import Workload
 from ko_tui.backend.access.source import Cancel
 from ko_tui.backend.commands.query import Frontend
-from ko_tui.backend.commands.report_result import ReportResult, report_result
 from ko_tui.backend.model.current import current_model
 from ko_tui.backend.model.dependencies import object_of
 from ko_tui.backend.model.facts.rollout_state import rollout_of
 from ko_tui.backend.model.fault import Fault
-from ko_tui.backend.model.finding import Finding, Report
+from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.model import Model
 from ko_tui.backend.model.names.lookup import inventory_in
 from ko_tui.backend.model.names.pod_lookup import workload_pods
@@ -20,7 +17,7 @@ from ko_tui.backend.model.problem import Cost
 from ko_tui.backend.model.severity import PASSED, RANK, Severity
 from ko_tui.backend.network.dependency_checks import first_findings, related_problems
 from ko_tui.backend.network.objects.subject import kubectl_command
-from ko_tui.texts.i18n import N_, join, tr
+from ko_tui.texts.i18n import N_, tr
 lazy from ko_tui.backend.commands.pod_states.pod_survey import PodSurvey
 
 
@@ -55,27 +52,11 @@ def workload_findings(model: Model, item: Workload) -> list[Finding]:
     return first_findings(model, own) or [Finding.of(WorkloadPods(*key, rollout.available, rollout.desired))]
 
 
-def with_workload(cluster: Cluster, name: str, result: ReportResult) -> ReportResult:
-    """Return the result for a pod with the state of the workload ``name``. A fault of the pod stays first."""
+def named_workload_findings(cluster: Cluster, name: str) -> list[Finding]:
     model = current_model(cluster)
     named = parse_resource(name.partition("@")[0], cluster.default_namespace)
     item = object_of(model, (named.kind, f"{named.namespace}/{named.name}")) if named else None
-    if not isinstance(item, Workload):
-        return result
-    stated = {check.fault.category for check in result.checks}
-    findings = [finding for finding in workload_findings(model, item) if finding.fault.category not in stated]
-    if result.ok is False:
-        findings = [finding for finding in findings if finding.severity is not Severity.OK]
-    both = report_result(Report(result.title, [*result.checks, *findings]))
-    title = result.title
-    if findings and result.ok is not False and both.ok is False:
-        title = findings[0].title
-    elif findings and result.ok is not False:
-        title = join(" ", (tr("{text}.", text=findings[0].title), title))
-    if both.ok is False:
-        result = replace(result, ok=False, worst=min(result.worst, both.worst, key=RANK.__getitem__))
-    added = (finding for finding in findings if finding.severity is not Severity.OK)
-    return replace(result, title=title, checks=both.checks, findings=[*result.findings, *added])
+    return workload_findings(model, item) if isinstance(item, Workload) else []
 
 
 def worst_pod(cluster: Cluster, name: str, cancel: Cancel, frontend: Frontend) -> str:
