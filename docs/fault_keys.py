@@ -8,14 +8,23 @@ from pkgutil import walk_packages
 
 from ko_tui import backend
 from ko_tui.backend.model.fault import Fault
+from ko_tui.backend.model.problem import Problem
 
 
 def fault_classes() -> list[type[Fault]]:
-    """Return all classes of faults, each before its variants."""
+    """Return all classes of faults, the problems first, and each before its variants."""
     for module in walk_packages(backend.__path__, f"{backend.__name__}."):
         import_module(module.name)
     found = {fault for fault in _subclasses(Fault) if fault.__module__.startswith("ko_tui.")}
-    return sorted(found, key=lambda fault: (len(fault.__mro__), fault.__name__, fault.__module__))
+    return sorted(
+        found,
+        key=lambda fault: (
+            Problem not in fault.__mro__,
+            len(fault.__mro__),
+            fault.__name__,
+            fault.__module__,
+        ),
+    )
 
 
 def described_keys() -> dict[str, str]:

@@ -91,12 +91,6 @@ class Fault(Struct, frozen=True):
         """A value by which faults with the same key are grouped."""
         return Category(self.key)
 
-    @property
-    def gist(self) -> object:
-        """A value that is equal for faults that differ only in the fields of their evidence and advice."""
-        template = type(self).title
-        return (template, self._template_values(template)) if isinstance(template, str) else self.title
-
     def is_like(self, *kinds: type[Fault]) -> bool:
         """Return whether it is in the category of one of these classes, which need not be its own."""
         key: object = self.key
@@ -114,11 +108,8 @@ class Fault(Struct, frozen=True):
 
     def fill(self, template: str) -> str:
         """Return a template in the current language, with the values of its fields and properties."""
-        return tr(template, **self._template_values(template))
-
-    def _template_values(self, template: str) -> dict[str, object]:
         names = (name for name in placeholders(template) if not f"{{{name}".startswith(PREFIX))
-        return {name: getattr(self, name) for name in names}
+        return tr(template, **{name: getattr(self, name) for name in names})
 
 
 class Note(Fault, frozen=True):

@@ -14,6 +14,7 @@ from unittest import mock
 
 import pytest
 
+from ko_tui.backend.access import session
 from ko_tui.backend.access.kube import client
 from ko_tui.util import clock
 from tests.support import isolation
@@ -77,7 +78,9 @@ class Tapes:
         self._recorded = defaultdict[Path, dict[str, Recording]](dict)
         self._failed: set[Path] = set()
         self._patches = ExitStack()
-        self._patches.enter_context(mock.patch.object(client, "open_live", partial(_open, client.open_live)))
+        taped = partial(_open, client.open_live)
+        for module in (session, client):
+            self._patches.enter_context(mock.patch.object(module, "open_live", taped))
 
     def pytest_unconfigure(self) -> None:
         self._patches.close()

@@ -145,8 +145,7 @@ def _traced_loss(result: Connection, request: TraceRequest, own: Traffic) -> Ite
     has_cause = True
     if result.diagnosis.hop is result.traffic:
         has_cause = any(not isinstance(cause.fault, NoCause) for cause in result.traffic.causes)
-        why = join(" ", (cause.title for cause in result.traffic.causes))
-        summary = replace(summary, why=why, stated=tuple(cause.fault for cause in result.traffic.causes))
+        summary = replace(summary, why=join(" ", (cause.title for cause in result.traffic.causes)))
     others = recent_successes(in_other_family(result, own))
     yield FailingDestination(
         summary, name, result.traffic.text, has_cause, others[0].target if others else ""

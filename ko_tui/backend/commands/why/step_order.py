@@ -66,7 +66,7 @@ def _without_repeats(steps: Sequence[Finding]) -> Iterator[Finding]:
             case FailingDestination() if fault.loss.request.dst_port in dns_ports:
                 pass  # the step for DNS has this loss
             case FailingDestination() if fault.has_cause and any(
-                fault.loss.grounds == earlier.loss.grounds for earlier in losses_in(steps[:index])
+                _has_same_cause(fault, earlier) for earlier in losses_in(steps[:index])
             ):
                 yield _as_consequence(step)
             case ForeignDrop() if any(each.loss.is_like(NodeDiffers) for each in losses):
@@ -114,4 +114,9 @@ def _repeats(fault: Fault, earlier: LostConnection) -> bool:
     may_follow = isinstance(fault, NoWayOut) or (
         isinstance(earlier, TargetLost) and earlier.target == "gateway"
     )
-    return may_follow and fault.loss.grounds == earlier.loss.grounds
+    return may_follow and _has_same_cause(fault, earlier)
+
+
+def _has_same_cause(first: LostConnection, second: LostConnection) -> bool:
+    """Compare the explanations. A summary has only the deciding fault, and not the causes that were found for it."""
+    return first.loss.why == second.loss.why

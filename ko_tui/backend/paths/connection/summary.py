@@ -61,13 +61,12 @@ class ConnectionSummary(Struct, frozen=True):
     missed: tuple[str, ...] = ()  # those of them that do not respond
     suspects: tuple[Endpoint, ...] = ()  # the ends that may be at fault, the most likely first
     problem: Problem | None = None  # what the checks have found as the cause
-    stated: tuple[Fault, ...] = ()  # the faults that ``why`` describes, if it is of a trace
 
     def __eq__(self, other: object) -> bool:
-        """Compare the faults only by their category and by ``why``."""
+        """Compare the faults only by their category."""
         if not isinstance(other, ConnectionSummary) or self.category != other.category:
             return False
-        return astuple(replace(self, fault=other.fault, stated=other.stated)) == astuple(other)
+        return astuple(replace(self, fault=other.fault)) == astuple(other)
 
     def __ne__(self, other: object) -> bool:
         return not self == other
@@ -93,11 +92,6 @@ class ConnectionSummary(Struct, frozen=True):
     def is_like(self, *kinds: type[Fault]) -> bool:
         """See :meth:`Fault.is_like`."""
         return self.fault is not None and self.fault.is_like(*kinds)
-
-    @property
-    def grounds(self) -> list[object]:
-        """A value that is equal for connections that are lost for the same cause."""
-        return [fault.gist for fault in self.stated or (self.fault,) if fault]
 
     @property
     def works(self) -> bool | None:
@@ -175,7 +169,9 @@ def summarize_path(path: Path) -> ConnectionSummary:
     diagnosis = Diagnosis(path.end)
     finding = diagnosis.deciding
     why = finding.title
-    if isinstance(finding.fault, LeavesOvn):  # the same words for all sources, to list them together
+    if isinstance(
+        finding.fault, LeavesOvn
+    ):  # the same words for all sources, so that they can be listed together
         why = tr("The path outside OVN to {address} was not checked.", address=finding.fault.address)
     return ConnectionSummary(
         path_outcome(path),
@@ -210,11 +206,10 @@ def summarize_connection(request: TraceRequest, result: Connection | KoError) ->
         return replace(summarize_error(result), request=request)
     diagnosis = result.diagnosis
     verdict = diagnosis.of_packet
-    why, stated = _describe(result, verdict)
     return ConnectionSummary(
         result.outcome,
         verdict.fault,
-        why,
+        _describe(result, verdict),
         next((step.text for step in diagnosis.next_steps), ""),
         diagnosis.cause_object or verdict.cause,
         request,
@@ -222,7 +217,6 @@ def summarize_connection(request: TraceRequest, result: Connection | KoError) ->
         is_unread=_is_unread(diagnosis.hop),
         is_whole=result.is_whole,
         place=diagnosis.hop.place if diagnosis.hop.part in (Part.PROBE, Part.CAPTURE) else place_of(verdict),
-        stated=stated,
     )
 
 
@@ -237,15 +231,19 @@ def _is_unread(hop: Hop) -> bool:
     return is_fault or bool(hop.text) or finding.fault.is_like(*unread)
 
 
-def _describe(result: Connection, verdict: Finding) -> tuple[str, tuple[Fault, ...]]:
-    """Return the verdict and its cause, as a text and as faults. For a Service, they are of one endpoint that fails."""
+def _describe(result: Connection, verdict: Finding) -> str:
+    """Return the verdict and its cause. For a Service, these are about one endpoint that fails."""
     diagnosis = result.diagnosis
-    first = verdict if diagnosis.summary and verdict.verdict is not Effect.PASSES else diagnosis.leading
+    title = (
+        verdict.title if diagnosis.summary and verdict.verdict is not Effect.PASSES else diagnosis.headline
+    )
     cause = diagnosis.causes[0] if diagnosis.causes else None
     if cause is None or (result.works is None and not diagnosis.summary):
-        return first.title, (first.fault,)
+        return title
     if result.outcome is Outcome.BLOCKED:
-        return join(" ", (result.headline, cause.title)), (cause.fault,)
-    if first.title in cause.title or flow_reason(verdict) is Reason.MISROUTED:
-        return cause.title, (cause.fault,)
-    return join(" ", (first.title, cause.title)), (first.fault, cause.fault)
+        return join(" ", (result.headline, cause.title))
+    return (
+        cause.title
+        if title in cause.title or flow_reason(verdict) is Reason.MISROUTED
+        else join(" ", (title, cause.title))
+    )

@@ -59,14 +59,10 @@ class Diagnosis(Struct, frozen=True):
         return self.deciding.verdict or Effect.MAY_STOP
 
     @property
-    def leading(self) -> Finding:
-        """What happens to the packet and why. For a misrouted one, that is the route."""
-        is_misrouted = self.causes and flow_reason(self.deciding) is Reason.MISROUTED
-        return self.causes[0] if is_misrouted else self.deciding
-
-    @property
     def headline(self) -> str:
-        return self.leading.title
+        """What happens to the packet and why, in one sentence. For a misrouted one, that is the route."""
+        is_misrouted = self.causes and flow_reason(self.deciding) is Reason.MISROUTED
+        return (self.causes[0] if is_misrouted else self.deciding).title
 
     @property
     def arrives(self) -> bool:
