@@ -6,15 +6,16 @@ from collections.abc import Iterator
 from importlib import import_module
 from pkgutil import walk_packages
 
-from ko_tui import backend
+from ko_tui import backend, render
 from ko_tui.backend.model.fault import Fault
 from ko_tui.backend.model.problem import Problem
 
 
 def fault_classes() -> list[type[Fault]]:
     """Return all classes of faults, the problems first, and each before its variants."""
-    for module in walk_packages(backend.__path__, f"{backend.__name__}."):
-        import_module(module.name)
+    for package in (backend, render):
+        for module in walk_packages(package.__path__, f"{package.__name__}."):
+            import_module(module.name)
     found = {fault for fault in _subclasses(Fault) if fault.__module__.startswith("ko_tui.")}
     return sorted(
         found,

@@ -38,6 +38,10 @@ class NoJoinAddress(Problem, frozen=True):
     port: str
     addresses: tuple[str, ...]
 
+    @property
+    def logical_port(self) -> str:
+        return self.port
+
     def affects(self, path: PacketPath) -> bool:
         has_family = any((":" in address) == (":" in path.destination) for address in self.addresses)
         return has_family and path.passes(self.port)

@@ -85,6 +85,10 @@ class ZoneFull(Problem, frozen=True):
     limit: int
 
     @property
+    def logical_port(self) -> str:
+        return self.port
+
+    @property
     def label(self) -> str:
         return f"{self.subject.name} ({self.zone_name})"
 

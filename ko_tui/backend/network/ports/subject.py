@@ -135,6 +135,10 @@ class PortProblem(Problem, frozen=True):
     packet_effect: ClassVar[Effect | None] = Effect.STOPS
     impact = N_("Affected pods have no network.")
 
+    @property
+    def logical_port(self) -> str:
+        return self.subject.port
+
     def facts(self) -> dict[str, object]:
         return super().facts() | {"port": self.subject.port}
 

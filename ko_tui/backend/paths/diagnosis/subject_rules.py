@@ -29,7 +29,7 @@ from ko_tui.backend.network.nodes.daemons import (
 )
 from ko_tui.backend.network.nodes.subject import NodeSubject
 from ko_tui.backend.network.ports.inside import AddressRemoved, MacChanged
-from ko_tui.backend.network.ports.subject import Nic, Port, PortProblem, needs_port
+from ko_tui.backend.network.ports.subject import Nic, Port, needs_port
 from ko_tui.backend.paths.diagnosis.bindings import exit_port, nodes_passed
 from ko_tui.backend.paths.diagnosis.doubts import OutdatedNode, UnconfirmedDrop
 from ko_tui.backend.paths.diagnosis.endpoint_rules import other_vpc
@@ -159,7 +159,7 @@ def deciding_finding(problems: Iterable[Problem], path: PacketPath) -> Finding |
             verdicts[problem] is None,
         ),
     )
-    is_sender = isinstance(worst, PortProblem) and worst.subject.port == path.sender
+    is_sender = worst.logical_port == path.sender
     return path_finding(worst, verdicts[worst], path.model.namespace).having(AtEnd(is_sender))
 
 
