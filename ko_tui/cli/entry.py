@@ -78,7 +78,7 @@ def _dispatch(args: list[str]) -> int:
         return _dispatch([*before, "--help", *after[:1]])
     if name not in QUERIES:
         return run_builtin(name, before, after)
-    gc.set_threshold(50_000)  # imported modules are never garbage, so frequent collections would be wasted
+    gc.set_threshold(200_000)  # most objects of a command are modules, which are never garbage
     status = run_command(name, before, after)
     sys.stdout.flush()  # a full disk must fail here, and not while Python exits
     return status
