@@ -1,6 +1,7 @@
 """``ko-tui reload`` on rollouts that go on, that stick, and that are stopped."""
 
 import os
+import re
 import signal
 from collections.abc import Iterator
 
@@ -142,4 +143,6 @@ def test_stopped_on_the_way(changed_lab: RunningLab, stuck: str, line: CommandLi
     assert process.returncode == 3 and "Traceback" not in err
     shown = out.splitlines()
     assert [text.split()[0] for text in shown] == ["done", "done", "failed", "not", "not", "not"], out
-    assert "are being replaced in the cluster" in out or "continues in the cluster" in out
+    assert re.search(
+        "continues? in the cluster", out
+    )  # the restart that it waited for, or all that have begun
