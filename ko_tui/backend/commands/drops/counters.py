@@ -30,7 +30,6 @@ from ko_tui.backend.model.facts.drop_counters import (
     NodeCounters,
     read_node,
 )
-from ko_tui.backend.model.facts.northd import ovn_version
 from ko_tui.backend.model.finding import Finding
 from ko_tui.backend.model.findings import finding_of
 from ko_tui.backend.model.flows.openflow import ovs_nodes
@@ -211,7 +210,7 @@ def read_drop_counters(
     left_out = set(nodes) - counters.keys() - failed.keys()
     if not counters and not cluster.live:
         raise _no_counters_error(cluster)
-    rules = RuleResolver(cluster, ovn_version(cluster))
+    rules = RuleResolver(cluster)
     rules_error = load_rules(rules, counters)
     rows = [row for node in counters for row in node_drops(node, counters[node], earlier.get(node), rules)]
     drops, size_checks = _split_size_checks(rows)
@@ -353,6 +352,7 @@ def load_rules(rules: RuleResolver, counters: Mapping[str, NodeCounters]) -> str
         rules.load(flow for reading in counters.values() for flow in reading.flows.values())
     except KoError as error:
         return error.what
+    rules.read_release()  # only now, so that a database that fails is not queried again
     return ""
 
 

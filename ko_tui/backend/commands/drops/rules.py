@@ -19,6 +19,7 @@ from ko_tui.backend.model.facts.drop_counters import (
     TABLE_MISS,
     is_foreign_drop,
 )
+from ko_tui.backend.model.facts.northd import ovn_version
 from ko_tui.backend.model.facts.port_bindings import port_with_key
 from ko_tui.backend.model.facts.static_routes import why_route_unused
 from ko_tui.backend.model.facts.switch_ports import BRIDGE, switch_ports
@@ -115,14 +116,18 @@ class _KnownOwners(Explanations[ObjectRef | None]):
 class RuleResolver:
     """Maps OpenFlow flows to their rules. Call :meth:`load` with the flows first."""
 
-    def __init__(self, cluster: Cluster, version: OvnVersion = DEFAULT) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._rows = CookieRows.of(cluster)
         self._datapaths: dict[int, DatapathInfo] = {}
         self._owners: dict[str, ObjectRef | None] = {}
         self._cookies_without_row: set[str] = set()
         self._shared: SharedFlows | None = None
-        self._version = version
+        self._version = DEFAULT
+
+    def read_release(self) -> None:
+        """Use the registers and tables of the cluster's release of OVN from now on."""
+        self._version = ovn_version(self._cluster)
 
     def load(self, flows: Iterable[OpenFlow]) -> None:
         """Read the database rows behind these flows. Raises ClusterError."""

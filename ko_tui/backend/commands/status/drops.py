@@ -12,7 +12,6 @@ from ko_tui.backend.commands.drops.rules import RuleResolver
 from ko_tui.backend.commands.status.schedule import session_schedule
 from ko_tui.backend.model.facts.clock import cluster_now
 from ko_tui.backend.model.facts.drop_counters import NodeCounters
-from ko_tui.backend.model.facts.northd import ovn_version
 from ko_tui.backend.model.session_state import Explanations, session_state
 from ko_tui.backend.model.unread import read_or
 from ko_tui.util.clock import now
@@ -119,7 +118,7 @@ def _updated(cluster: Cluster, node: str, counters: NodeCounters, last: _NodeTre
         return last
     if last and last.age > MAX_AGE:
         last = None
-    rules = RuleResolver(cluster, ovn_version(cluster))
+    rules = RuleResolver(cluster)
     load_rules(rules, {node: counters})
     before = {trend.drops.key: trend for trend in last.trends} if last else {}
     rows = node_drops(node, counters, last.counters if last else None, rules)
