@@ -441,7 +441,7 @@ NO_OPENFLOW = {"kind": "http_status", "command": "ofproto/trace", "code": 403}
 NO_ADDRESSES = {"kind": "no_status", "command": "nsenter .* ip addr show"}
 
 
-@pytest.mark.taped
+# A failed exec has no tape: which other reads share it depends on the order of threads.
 @pytest.mark.sample(cases=2)
 @pytest.mark.parametrize(
     ("line", "fault"),
@@ -449,7 +449,11 @@ NO_ADDRESSES = {"kind": "no_status", "command": "nsenter .* ip addr show"}
         *((line, NO_OPENFLOW) for line in ("status", "pods", f"pods {CLIENT}", f"why {CLIENT}")),
         *((line, NO_ADDRESSES) for line in ("status", f"pods {CLIENT}", f"trace {CLIENT} 10.16.0.1")),
         (f"why {CLIENT}", {"kind": "http_status", "command": "nsenter", "code": 403}),
-        (f"why {CLIENT}", {"kind": "http_status", "path": "endpointslices", "code": 500}),
+        pytest.param(
+            f"why {CLIENT}",
+            {"kind": "http_status", "path": "endpointslices", "code": 500},
+            marks=pytest.mark.taped,
+        ),
     ],
 )
 def test_no_command_passes_with_an_unread_step(lab: RunningLab, line: str, fault: dict[str, Any]) -> None:
